@@ -37,6 +37,7 @@ from barnabas.server.quorum.driver import Quorum
 from barnabas.server.quorum.metadata_log import MetadataLog
 
 if TYPE_CHECKING:
+    from barnabas.broker.partitions.partition import Partition
     from barnabas.server.requests.injected_failures import ChosenFailure
 
 
@@ -61,7 +62,7 @@ class BrokerParts(BrokerContext):
         self.replication: Final = Replication(self)
         self.mirroring: Final = Mirroring(self)
         self.followers: Final = Followers(self)
-        self.cleaner: Final = wire_cleanup(self)
+        self.cleaner: Final = wire_cleanup(self, self._expire)
         self.log_dirs: Final = LogDirs(self)
         new_copies = ReplicaResets(self, self.log_dirs.assignments.report, self.log_dirs.journal.keep)
         self.replication.fetchers.copy_again = new_copies.begin
@@ -86,6 +87,9 @@ class BrokerParts(BrokerContext):
         self.schema_checks: Final = schema_checks(settings, environment.network, self.rng, self.spawn)
         self.injected_failures: Final[list[ChosenFailure]] = []
         self.replicas.may_be_cut_off = self.may_be_cut_off
+
+    def _expire(self, partition: Partition, start: int) -> None:
+        self.share_delivery.retention.expire(partition, start)
 
     def may_be_cut_off(self) -> bool:
         """Whether others may have taken over from this broker without its knowledge."""

@@ -51,7 +51,10 @@ class LogHousekeeping:
         config: HousekeepingConfig,
         retention_lag_ms: Callable[[], int] = lambda: 0,
         expiry_time: Callable[[int], int] = lambda now_ms: now_ms,
+        expire: Callable[[Partition, int], None] | None = None,
     ) -> None:
+        """`expire` gets each log's start after retention, and may keep more."""
+        self._expire: Final = expire or manager.log_starts.move_to
         self._expiry_time: Final = expiry_time
         self._retention_lag_ms: Final = retention_lag_ms
         self._manager: Final = manager
@@ -133,7 +136,7 @@ class LogHousekeeping:
                 except StorageError as error:
                     manager.storage_failed(error)
                 else:
-                    manager.log_starts.move_to(partition, start)
+                    self._expire(partition, start)
 
     def expire_producers(self) -> None:
         """Forget producers that have not written for a long time."""

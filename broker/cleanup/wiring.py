@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from typing import Final
 
@@ -9,6 +10,7 @@ from barnabas.broker.cleanup.compaction import CleanerConfig, LogCleaner
 from barnabas.broker.cleanup.housekeeping import HousekeepingConfig, LogHousekeeping
 from barnabas.broker.cleanup.metrics import add_cleaner_metrics
 from barnabas.broker.context import BrokerContext
+from barnabas.broker.partitions.partition import Partition
 from barnabas.runtime.settings.settings import Settings
 from barnabas.server.configs.reconfiguration import PRODUCER_EXPIRATION, is_cleaners, named
 
@@ -16,11 +18,15 @@ _LEAST_BACKOFF: Final = 0.1
 """Seconds. Without a pause the cleaner would take all of the event loop's time."""
 
 
-def wire_cleanup(context: BrokerContext) -> LogCleaner:
+def wire_cleanup(context: BrokerContext, expire: Callable[[Partition, int], None]) -> LogCleaner:
     """Returns the cleaner, which tests may ask to compact at once."""
     context.replicas.retention_lag_ms = context.environment.retention_lag_ms
     housekeeping = LogHousekeeping(
-        context.replicas, housekeeping_config(context.settings), context.environment.retention_lag_ms, context.expiry.at
+        context.replicas,
+        housekeeping_config(context.settings),
+        context.environment.retention_lag_ms,
+        context.expiry.at,
+        expire,
     )
     context.on_serving(housekeeping.start)
     expire_after = housekeeping.expire_producers_after

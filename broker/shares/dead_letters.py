@@ -22,6 +22,7 @@ from barnabas.broker.channels.forwarding import Forwarder, Origin
 from barnabas.broker.channels.peer_channels import PeerUnavailable
 from barnabas.broker.partitions.remote_logs import NotDownloaded
 from barnabas.broker.shares.letter_batches import Letters, Source, build_letters
+from barnabas.broker.shares.retention import OPT_IN
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
@@ -40,7 +41,6 @@ if TYPE_CHECKING:
 
 log = get_logger(__name__)
 
-_OPT_IN: Final = "errors.deadletterqueue.group.enable"
 _FIRST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 2.0
 _MAY_PASS: Final = (ErrorCode.INVALID_REPLICATION_FACTOR, ErrorCode.TOPIC_ALREADY_EXISTS, ErrorCode.INVALID_TIMESTAMP)
@@ -159,11 +159,11 @@ class DeadLetters:
         if image.topics.by_name(name) is None:
             if not _is_true(value(DEAD_LETTER_CREATION)):
                 raise _NotAllowed(f"{name} does not exist, and {DEAD_LETTER_CREATION} is false")
-        elif not _is_true(image.configs.of_topic(name).get(_OPT_IN)):
-            raise _NotAllowed(f"{name} does not have {_OPT_IN}=true")
+        elif not _is_true(image.configs.of_topic(name).get(OPT_IN)):
+            raise _NotAllowed(f"{name} does not have {OPT_IN}=true")
 
     async def _create(self, name: str) -> None:
-        configs = {_OPT_IN: "true", "message.timestamp.type": "CreateTime"}
+        configs = {OPT_IN: "true", "message.timestamp.type": "CreateTime"}
         topic = CreateTopicsRequest.CreatableTopic(
             name=name,
             num_partitions=self._context.settings.int("num.partitions"),

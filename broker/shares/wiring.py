@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from barnabas.broker.shares.retention import QueueRetention
 from barnabas.broker.shares.statistics import KINDS, ShareStatistics
 from barnabas.runtime.late_imports import import_late
 from barnabas.server.configs.reconfiguration import DEAD_LETTER_CREATION, DEAD_LETTER_PREFIX
@@ -28,6 +29,7 @@ class ShareDelivery:
         self._forwarder: Final = forwarder
         self._statistics: Final = ShareStatistics()
         self._shares: Shares | None = None
+        self.retention: Final = QueueRetention(context, states)
         context.changeable.add((DEAD_LETTER_CREATION, DEAD_LETTER_PREFIX).__contains__, _check_settings)
         self._add_metrics(context.metrics)
 

@@ -128,6 +128,6 @@ def check(seen: Examination) -> Iterator[Finding]:
             "unserved-queue",
             f"share group {group}",
             f"has no workers, and jobs in {listed(topics)} have waited for over an hour",
-            "the queue only grows, and retention may delete jobs before they run",
+            "the queue only grows: it fills the disks, or a retention that you have set deletes jobs before they run",
             f"start its workers; if nobody needs these records, run `barnabas topic trim {topics[0]} --to-latest`",
         )

@@ -1,16 +1,19 @@
-"""A queue keeps its workers busy: behind a job that never ends, and when all jobs are in one partition."""
+"""A queue keeps its workers busy, also behind a job that never ends. It keeps its jobs until they are finished."""
 
 from __future__ import annotations
 
 from collections import Counter
+from unittest import mock
 
 import trio
 
+from barnabas.broker import expiry_clock
 from barnabas.client.admin import Admin
 from barnabas.client.producer import Producer
 from barnabas.client.queues.share_consumer import ShareConsumer
 from tests.simulation.scripted.script import play, until
 from tests.simulation.workloads.transactions import now_ms
+from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.cluster import Cluster, Violation
 
 _TIMEOUT = 60.0
@@ -103,3 +106,34 @@ def burst(seed: int) -> None:
             nursery.cancel_scope.cancel()
 
     play(seed, script, controllers=1, brokers=3, settings=_SETTINGS)
+
+
+def forgotten_jobs(seed: int) -> None:
+    """Ten jobs and a dead letter wait for eight days. Four jobs are then finished. Last, the user sets retentions."""
+    week = {"retention.ms": 7 * 86_400_000}
+
+    async def starts_become(cluster: Cluster, **wanted: int) -> None:
+        def starts() -> set[tuple[str, int]]:
+            replicas = (each for node in cluster.brokers for each in replicas_of(node) if each.topic in wanted)
+            return {(each.topic, each.log.log_start_offset) for each in replicas}
+
+        await trio.sleep(5)  # several rounds of retention
+        if any(start > wanted[topic] for topic, start in starts()):
+            raise Violation(f"retention has deleted unfinished work: the logs start at {starts()}")
+        await until(lambda: starts() == set(wanted.items()), _TIMEOUT, "old records do not expire")
+
+    async def script(cluster: Cluster) -> None:
+        await _create(cluster, 1)
+        await _send(cluster, range(10))
+        async with cluster.client("client-0") as client, Producer(client) as producer:
+            await producer.send("dlq.jobs", b"letter", timestamp=now_ms())
+            for node in cluster.nodes:
+                node.set_clock(8 * 86_400_000)
+            await starts_become(cluster, **{"jobs": 0, "dlq.jobs": 0})
+            await Admin(client).alter_share_group_offsets("jobs", {("jobs", 0): 4})
+            await starts_become(cluster, **{"jobs": 4, "dlq.jobs": 0})
+            await Admin(client).alter_configs("topic", {"jobs": week, "dlq.jobs": week})
+            await starts_become(cluster, **{"jobs": 10, "dlq.jobs": 1})
+
+    with mock.patch.object(expiry_clock, "_WAIT", 1.0):
+        play(seed, script, controllers=1, brokers=3, settings={**_SETTINGS, "log.retention.check.interval.ms": 500})

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from barnabas.broker.shares.ledger import Ledger
+from barnabas.broker.shares.retention import QueueRetention
 from barnabas.broker.shares.spans import State
 from barnabas.replicated.groups.share import assignor
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
@@ -37,5 +38,12 @@ MUTANTS: Final = (
         promise="jobs wait while workers are idle",
         seed=1,
         alone=queue_flow.burst,
+    ),
+    Mutant(
+        "in a queue, the default retention deletes unfinished jobs",
+        (Patch(QueueRetention, "_groups_of", lambda *_: []),),
+        promise="retention has deleted unfinished work",
+        seed=1,
+        alone=queue_flow.forgotten_jobs,
     ),
 )
