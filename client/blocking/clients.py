@@ -168,7 +168,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
                 with trio.move_on_after(closing.timeout_after(error)):
                     await self._outbox.emptied()
                     producer._open = False  # the flush would not wait for the later records of other threads
-                    await producer.flush()
+                    await producer._drain()
             finally:
                 closing.not_accepted = self._outbox.waiting
 
@@ -345,7 +345,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
     statistics = calls_sync(AsyncProducer.statistics)
 
     def flush(self) -> None:
-        """Wait until every record that was sent is acknowledged or has failed."""
+        """Wait until every record that was sent is acknowledged or has failed. Raises RecordsDropped."""
         self._call(lambda producer: producer.flush())
 
     @contextmanager
@@ -394,6 +394,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
             raise wrong(consumer, "consumer", "a blocking Consumer")
         offsets = rules.optional(nouns.offsets_to_commit)(offsets, "offsets")
         try:
+            consumer._leave_commits_to_transactions()
             chosen = to_commit(consumer, offsets)
         except ClientError as error:
             self._thread.call_sync(partial(AsyncProducer._spoil_transaction, error=error))

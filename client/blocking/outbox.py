@@ -136,14 +136,14 @@ class Outbox:
     async def _before_commit(self, producer: Producer[Any, Any]) -> None:
         """A refused record has its result once the program has got the error."""
         await self.emptied()
-        await producer.flush()
+        await producer._drain()
         while self._refused is not None:  # noqa: ASYNC110 - `check` wakes nobody
             await trio.sleep(_POLL_INTERVAL)
 
     async def deliver(self, producer: Producer[Any, Any]) -> None:
         """Wait until every record has its result. Raises the error of one that was refused."""
         await self.emptied()
-        await producer.flush()
+        await producer._drain()
         self.check()
 
     async def _take_all(self, producer: Producer[Any, Any]) -> None:

@@ -59,7 +59,7 @@ class Closing:
         self._sender.fail_all("the producer was closed before the record was acknowledged")
         losses, why = self._sender.losses, self._batcher.last_loss or "it had not accepted them yet"
         losses.add(self.not_accepted, why)
-        is_unnoticed, losses.count, losses.is_closing = bool(losses.count), 0, False
+        is_unnoticed, losses.is_closing = bool(losses.take()), False
         if not (count := self._batcher.lost_records - self._lost_before + self.not_accepted):
             return
         dropped = RecordsDropped(count, why)

@@ -19,7 +19,7 @@ from barnabas.client.callers.outputs import Output, sources
 from barnabas.client.callers.signals import flushed_at_sigterm
 from barnabas.client.cluster import Bootstrap, Cluster, cluster_for
 from barnabas.client.delays.records import Delayed, due_time, waiting_topic, wrap
-from barnabas.client.errors import ClientClosed, ConfigurationError
+from barnabas.client.errors import ClientClosed, ConfigurationError, RecordsDropped
 from barnabas.client.metadata import TopicView
 from barnabas.client.partitioner import AnyPartitioner, Partitioner, StickyPartitioner, partition_for_key
 from barnabas.client.producer.accumulator import Batcher, BatcherConfig
@@ -72,7 +72,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
 
     Open it with `async with`. The end of the block waits for records that are not yet acknowledged, at most for the
     delivery timeout. After an exception, Ctrl-C or a cancellation it waits five seconds. Receipts report the records
-    that failed. If records fail at the end and nobody has their receipts, it raises RecordsDropped.
+    that failed. If nobody has their receipts, `flush` or the end of the block raises RecordsDropped.
     """
 
     _new_event: Callable[[], Event] = trio.Event
@@ -176,9 +176,9 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             await self._stack.enter_async_context(self.cluster)
         nursery = await self._stack.enter_async_context(Background())
         if self._transactions is None and not self._is_supervised:
-            flush = partial(trio.from_thread.run, self.flush, trio_token=trio.lowlevel.current_trio_token())
+            flush = partial(trio.from_thread.run, self._drain, trio_token=trio.lowlevel.current_trio_token())
             self._stack.enter_context(flushed_at_sigterm(flush))
-            self._output = self._sender.losses.output = Output(self.flush, lambda: not self._sender.ended)
+            self._output = self._sender.losses.output = Output(self._drain, lambda: not self._sender.ended)
             self._stack.callback(self._output.close)
         self._stack.push_async_exit(self._close)
         nursery.start_soon(self._sender.run, nursery, self._placer.do_what_is_due)
@@ -392,6 +392,19 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             end_with_runs(sending, self._sender, runs)
         return ColumnsReceipt(topic, runs, records.timestamps)
 
+    async def flush(self) -> None:
+        """Wait until every record that was sent is acknowledged or has failed.
+
+        Raises RecordsDropped, once, for failed records whose receipts the program has dropped without a look.
+        """
+        await self._drain()
+        if not self._is_supervised and (count := self._sender.losses.take()):
+            raise RecordsDropped(count, self._sender.losses.why)
+
+    async def _drain(self) -> None:
+        """A flush that the program has not asked for must leave the report of losses to one that it has."""
+        await super().flush()
+
     async def _wrap(
         self, target: str, record: Delayed, due: int, size: int
     ) -> tuple[bytes, bytes, tuple[tuple[str, bytes | None], ...]]:
@@ -468,7 +481,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         self._open = False  # the flush would not wait for the later records of other tasks
         try:
             if not has_waited:
-                await closing.deliver(error, self.flush)
+                await closing.deliver(error, self._drain)
         except BaseException as late:
             error = late
             raise

@@ -104,7 +104,8 @@ class UnnoticedLosses:
         self._warned: Final[set[tuple[str, int]]] = set()
         self.output: Output | None = None
         self.count = 0
-        """The records that the producer's close must report."""
+        """The records that the next flush or the close must report."""
+        self.why: object = None
         self.is_closing = False
 
     def batch_ended(self, batch: Batch, ended: Event) -> None:
@@ -121,9 +122,15 @@ class UnnoticedLosses:
         _warnings[ended] = finalize(ended, self._warn, tp, count, failure.why), failure
 
     def add(self, count: int, why: object) -> None:
-        self.count += count
-        if count and self.output is not None:
-            self.output.has_dropped(RecordsDropped(self.count, why))
+        if count:
+            self.count, self.why = self.count + count, why
+            if self.output is not None:
+                self.output.has_dropped(RecordsDropped(self.count, why))
+
+    def take(self) -> int:
+        """The count, which the caller now reports."""
+        count, self.count = self.count, 0
+        return count
 
     def _warn(self, tp: tuple[str, int], count: int, why: str) -> None:
         self.add(count, why)

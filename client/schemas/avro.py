@@ -40,6 +40,8 @@ class AvroFormat:
         hint: Any = None,
         reader: WithReferences | None = None,
         bare_bytes: Form | None = None,
+        *,
+        is_padded: bool = False,
     ) -> None:
         type = _parse(written)
         self._type: Final = type
@@ -52,7 +54,7 @@ class AvroFormat:
         self._is_inside: Final = reader is not None or type.kind != "record"  # fastavro resolves names only in records
         try:
             self._schema: Final = tables(type, inside=self._is_inside)
-            self._checks: Final = Checks(is_exact=hint is not None)
+            self._checks: Final = Checks(is_exact=hint is not None, is_padded=is_padded)
             self._check: Final = self._checks.of(type)
             self._reader: Final = None if wanted is None else tables(wanted, inside=True, is_reader=True)
         except RecursionError:

@@ -43,15 +43,18 @@ _NATURAL: Final[Mapping[str, Any]] = {
 _ARRIVING: Final = {"int": int, "float": float, "enum": str, "fixed": bytes}
 """For the types that the table of scalars lacks."""
 _DATE: Final = BY_AVRO_NAME["date"]
-_MAX_TOLD: Final = 100
 _BRANCH_KEY: Final = "-type"
 """In fastavro, this key of a dict names its record."""
 
 
 class Checks:
-    """The checks of one schema's types. `is_exact` also refuses all that a reader would not get back equal."""
+    """The checks of one schema's types. `is_exact` also refuses all that a reader would not get back equal.
 
-    def __init__(self, *, is_exact: bool) -> None:
+    `is_padded` is for the rows of a data frame, which have None under the keys that only other rows have.
+    """
+
+    def __init__(self, *, is_exact: bool, is_padded: bool = False) -> None:
+        self._is_padded: Final = is_padded
         self.conversions = 0
         """How many values the exact checks have passed that arrive as another class, such as 2.0 for an `int`."""
         self.is_coarse = False
@@ -106,14 +109,15 @@ class Checks:
 
     def _record(self, type: AvroType) -> Check:
         fields: list[tuple[str, Check, bool, Any]] = []
-        names, is_exact = frozenset(each.name for each in type.fields), self._is_exact
-        told = {_BRANCH_KEY}
+        names = frozenset(each.name for each in type.fields) | (set() if self._is_exact else {_BRANCH_KEY})
 
         def check(value: Any) -> Any:
             if value.__class__ is not dict and not isinstance(value, Mapping):
                 raise not_valid(value, type.name)
-            if is_exact and not names.issuperset(value):
-                raise Misfit("the schema has no such field").inside(min(map(str, value.keys() - names)))
+            if not names.issuperset(value) and (
+                unknown := [key for key in value.keys() - names if not self._is_padded or value[key] is not None]
+            ):
+                raise Misfit("the schema has no such field").inside(min(map(str, unknown)))
             found = {}
             for name, of_field, has_default, fitting in fields:
                 try:
@@ -126,9 +130,6 @@ class Checks:
                     raise (error if name in value else Misfit("it is missing, and has no default")).inside(
                         name
                     ) from None
-            if not names.issuperset(value) and len(told) < _MAX_TOLD and (left := value.keys() - names - told):
-                told.update(left)
-                logging.getLogger("barnabas.client").warning("the schema %s leaves out %.200s", type.name, left)
             return found
 
         self._records[type] = check  # before its fields, which may refer back to it
@@ -216,7 +217,7 @@ def _has_micros(value: Any) -> bool:
 
 
 def _distance(value: Mapping[str, Any], branch: AvroType) -> tuple[int, int]:
-    """How many keys of a dict this branch would drop, and how many fields it would add."""
+    """How many keys of a dict this branch lacks, and how many fields it would add."""
     if branch.kind != "record":
         return 0, 1
     names = {each.name for each in branch.fields}
@@ -227,7 +228,13 @@ def _array(of_item: Check, fitting: type | None, allowed: Any) -> Check:
     def check(value: Any) -> Any:
         if type(value) is not list and (isinstance(value, str | Mapping) or not isinstance(value, allowed)):
             raise not_valid(value, "array")
-        return [each if each.__class__ is fitting else of_item(each) for each in value]
+        found: list[Any] = []
+        try:
+            for each in value:
+                found.append(each if each.__class__ is fitting else of_item(each))
+        except Misfit as error:
+            raise error.inside(str(len(found))) from None
+        return found
 
     return check
 
@@ -236,7 +243,13 @@ def _map(of_value: Check) -> Check:
     def check(value: Any) -> Any:
         if value.__class__ is not dict and not isinstance(value, Mapping):
             raise not_valid(value, "map")
-        return {name: of_value(each) for name, each in value.items()}
+        found = {}
+        for name, each in value.items():
+            try:
+                found[name] = of_value(each)
+            except Misfit as error:
+                raise error.inside(str(name)) from None
+        return found
 
     return check
 

@@ -109,7 +109,7 @@ class View:
         raise Problem(f"There is no record at offset {offset} of partition {partition}.", status=404, advice=why)
 
 
-async def open_view(visit: Visit, topic: str, query: Form, *, read_committed: bool = False) -> View:
+async def open_view(visit: Visit, topic: str, query: Form) -> View:
     """Raises Problem if the topic's records are hidden, or the query is wrong."""
     visit.check_records(topic)
     isolation = query.choice("isolation", ("read_uncommitted", "read_committed"), "read_committed")
@@ -119,7 +119,7 @@ async def open_view(visit: Visit, topic: str, query: Form, *, read_committed: bo
         visit.admin.cluster,
         topic,
         limits,
-        read_committed=read_committed or isolation == "read_committed",
+        read_committed=isolation == "read_committed",
         shows=visit.shows_records,
         screen=masking,
     )
