@@ -184,9 +184,9 @@ def test_the_group_sees_progress_with_each_record(bootstrap):
         assert len(seen) == 5
 
 
-def test_an_error_commits_the_records_before_the_one_in_hand(bootstrap):
+def test_a_caught_error_commits_the_records_before_the_one_in_hand(bootstrap):
     settings = fill(bootstrap, "failing", 10)
-    with pytest.raises(ZeroDivisionError), Consumer(bootstrap, **settings) as consumer:
+    with Consumer(bootstrap, **settings) as consumer, pytest.raises(ZeroDivisionError):
         [1 / (record.offset - 6) for record in consumer]
     assert committed(bootstrap, "failing") == 6
 

@@ -50,7 +50,7 @@ async def program(consumer):
 {}
 
 async def main():
-    async with clients.Consumer(bootstrap, group=group, fetch_max_wait=0.01) as consumer:
+    async with clients.Consumer(bootstrap, group=group, fetch_max_wait=0.01, auto_commit_interval=3600) as consumer:
         await consumer.assign({{("t", 0): 0}}, stop_at_end=True)
         await program(consumer)
 """
@@ -84,7 +84,7 @@ REST = "\nasync for got in SOURCE: see(got)"
 ENDINGS = {  # the program, then the offsets that it sees and the commit: directly, and behind a wrapper if they differ
     "end": (REST, (ALL, 6)),
     "drain": (STOPS + "consumer.drain()", (ALL[:3], 3)),
-    "error": ("async for got in SOURCE: fail_once(got)", (ALL[:3], 2)),
+    "error": ("async for got in SOURCE: fail_once(got)", (ALL[:3], None)),
     "caught error": (FAILS, (ALL[:3], 2)),
     "caught error, commit": (FAILS + "await consumer.commit()", (ALL[:3], 2)),
     "caught error, same loop": ("for _ in 'ab':\n" + indent(FAILS, " "), (TWICE, 6)),
@@ -124,7 +124,7 @@ def run():
         start = {"trio": trio.run, "asyncio": lambda main: asyncio.run(main()), "blocking": operator.call}[kind]
         with suppress(KeyError):
             start(names["main"])
-        return seen, admin.group_offsets(names["group"])["t", 0].offset
+        return seen, next((at.offset for at in admin.group_offsets(names["group"]).values()), None)
 
     with embedded() as bootstrap, blocking.Admin(bootstrap) as admin:
         with blocking.Producer(bootstrap) as producer:

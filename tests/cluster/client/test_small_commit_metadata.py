@@ -26,7 +26,7 @@ def test_a_commit_succeeds_where_no_metadata_is_allowed(in_transaction, barnabas
 
 @pytest.mark.barnabas(topics={"orders": 1})
 def test_offsets_that_are_given_to_a_transaction_record_the_partitions(barnabas):
-    settings = {"group": "billing", "topics": "orders", "enable_auto_commit": False}
+    settings = {"group": "billing", "topics": "orders", "auto_offset_reset": "latest", "enable_auto_commit": False}
     with Consumer(barnabas.bootstrap, **settings) as consumer:
         while not consumer.assignment:
             consumer.read(max_wait=0.05)

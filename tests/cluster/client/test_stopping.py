@@ -95,7 +95,7 @@ def test_a_blocking_producer_raises_for_records_that_nobody_can_ask_about(bootst
 @pytest.mark.parametrize("divisor", [0, 1])
 def test_stop_commits_the_last_record_unless_it_has_failed(bootstrap, topic, divisor):
     async def main():
-        consumer = member(aio, bootstrap, topic)
+        consumer = member(aio, bootstrap, topic, auto_commit_interval=3600)
         await consumer.start()
         try:
             (await anext(consumer)).offset / divisor
@@ -104,7 +104,8 @@ def test_stop_commits_the_last_record_unless_it_has_failed(bootstrap, topic, div
 
     with suppress(ZeroDivisionError):
         asyncio.run(main())
-    assert committed(bootstrap, topic) == divisor
+    with blocking.Admin(bootstrap) as admin:
+        assert [at.offset for at in admin.group_offsets(topic).values()] == ([1] if divisor else [])
 
 
 async def in_group(call):

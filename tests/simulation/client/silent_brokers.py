@@ -61,7 +61,9 @@ async def _read(client: Client, done: Done) -> None:
 
 
 async def _commit(protocol: Literal["classic", "consumer"], client: Client, done: Done) -> None:
-    async with Consumer(client, group=protocol, topics="t", group_protocol=protocol) as consumer:
+    async with Consumer(
+        client, group=protocol, topics="t", group_protocol=protocol, auto_offset_reset="latest"
+    ) as consumer:
         async for record in consumer:
             await consumer.commit()
             done(float(record.value or 0))

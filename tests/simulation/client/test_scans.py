@@ -15,7 +15,7 @@ def test_scans_keep_their_promises(seed):
 
 
 def _uncommitted(cluster, settings):
-    return Consumer(cluster, auto_offset_reset="none")
+    return Consumer(cluster, auto_offset_reset="none", isolation_level="read_uncommitted")
 
 
 def _resetting(cluster, settings):

@@ -184,14 +184,14 @@ async def check_a_record_in_hand_is_not_committed_by_itself(bootstrap: str) -> N
     topic, group = await new_topic(bootstrap, partitions=1, records=10), unique("g")
 
     async def fail_at_the_fourth() -> None:
-        async with Consumer(bootstrap, group=group, topics=topic, auto_offset_reset="earliest") as consumer:
-            with anyio.fail_after(TIMEOUT):
-                async for record in consumer:
-                    if record.offset == 3:
-                        raise RuntimeError("the user's code fails")
+        with anyio.fail_after(TIMEOUT):
+            async for record in consumer:
+                if record.offset == 3:
+                    raise RuntimeError("the user's code fails")
 
-    with pytest.raises(RuntimeError):
-        await fail_at_the_fourth()
+    async with Consumer(bootstrap, group=group, topics=topic) as consumer:
+        with pytest.raises(RuntimeError):
+            await fail_at_the_fourth()
     async with Consumer(bootstrap, group=group, topics=topic) as consumer:
         with anyio.fail_after(TIMEOUT):
             assert (await anext(consumer)).offset == 3
