@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final, TypeVar
 
 from barnabas.client.admin.configs import alter_configs, describe_configs
@@ -61,25 +61,41 @@ async def missing_configs(cluster: Cluster, queues: Mapping[str, str]) -> dict[s
 
 async def create_queue(cluster: Cluster, topic: NewTopic, group: str, timeout_ms: int) -> bool:
     """See `Admin.create_queue`. The topic comes last, so that no worker finds it before the group's settings."""
-
-    async def create(new: NewTopic, *, validate_only: bool = False) -> bool:
-        result = (await create_topics(cluster, [new], timeout_ms, validate_only=validate_only))[new.name]
-        if isinstance(result, BrokerError) and result.code != ErrorCode.TOPIC_ALREADY_EXISTS:
-            raise result
-        return not isinstance(result, BrokerError)
-
-    is_new = await create(topic, validate_only=True)
+    is_new = await _create(cluster, topic, timeout_ms, validate_only=True)
     missing = _only(await missing_configs(cluster, {group: topic.name}))
     letters = NewTopic(dead_letter_topic(topic.name), 1, topic.replication_factor, dead_letter_configs(topic.configs))
-    if not await create(letters):
-        _only(await alter_configs(cluster, TOPIC, {letters.name: TAKES_DEAD_LETTERS}))
+    await _provide(cluster, letters, timeout_ms)
     if missing:
         _only(await alter_configs(cluster, GROUP, {group: missing}))
-    is_new = is_new and await create(topic)
+    is_new = is_new and await _create(cluster, topic, timeout_ms)
     backoff = cluster.backoff(f"queue {topic.name}")
     while (behind := await _broker_without(cluster, topic.name, group)) is not None:
         await backoff.wait(f"broker {behind} does not know it yet")
     return is_new
+
+
+async def add_dead_letter_topic(cluster: Cluster, group: str, topics: Sequence[str]) -> dict[str, str]:
+    """Give a group that reads these topics the topic `dlq.GROUP`. Returns the group's new settings."""
+    found = (await describe_configs(cluster, TOPIC, topics, [_MAX_BYTES])).values()
+    sizes = [int(each.value) for one in found if not isinstance(one, BrokerError) for each in one if each.value]
+    letters = NewTopic(dead_letter_topic(group), 1, -1, dead_letter_configs({_MAX_BYTES: max(sizes, default="")}))
+    await _provide(cluster, letters, round(cluster.request_timeout * 1000))
+    missing = _only(await missing_configs(cluster, {group: group}))
+    settings = {DEAD_LETTER_TOPIC: letters.name} | ({COPIES_RECORD: "true"} if COPIES_RECORD in missing else {})
+    _only(await alter_configs(cluster, GROUP, {group: settings}))
+    return settings
+
+
+async def _create(cluster: Cluster, new: NewTopic, timeout_ms: int, *, validate_only: bool = False) -> bool:
+    result = (await create_topics(cluster, [new], timeout_ms, validate_only=validate_only))[new.name]
+    if isinstance(result, BrokerError) and result.code != ErrorCode.TOPIC_ALREADY_EXISTS:
+        raise result
+    return not isinstance(result, BrokerError)
+
+
+async def _provide(cluster: Cluster, letters: NewTopic, timeout_ms: int) -> None:
+    if not await _create(cluster, letters, timeout_ms):
+        _only(await alter_configs(cluster, TOPIC, {letters.name: TAKES_DEAD_LETTERS}))
 
 
 async def _broker_without(cluster: Cluster, topic: str, group: str) -> int | None:

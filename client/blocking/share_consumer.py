@@ -17,7 +17,6 @@ from barnabas.client.arguments.table import RETRY
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.dead_letters.retry import Retry
 from barnabas.client.positions import ConsumerRecord
-from barnabas.client.queues.backoff import BACKOFF, MAX_BACKOFF
 from barnabas.client.queues.leases import ACCEPT, ShareRecord
 from barnabas.client.queues.running import Running
 from barnabas.client.queues.share_consumer import (
@@ -74,25 +73,15 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
         """Up to `max_records` records as soon as there are any. Call `acknowledge`, `release` or `reject` for each."""
         return _take(self._thread, lambda client: client.read(max_records, max_wait))
 
-    def run(
-        self,
-        handler: Handler[ReadK, ReadV],
-        *,
-        concurrency: int = 1,
-        retry: Retry | None = None,
-        backoff: float = BACKOFF,
-        max_backoff: float = MAX_BACKOFF,
-    ) -> None:
+    def run(self, handler: Handler[ReadK, ReadV], *, concurrency: int = 1, retry: Retry | None = None) -> None:
         """Call a plain function for each record, in `concurrency` threads, until `stop`.
 
         A handler that returns acknowledges its record. `barnabas.client.ShareConsumer.run` says what happens if it
         raises an exception. Ctrl-C waits for the running handlers, and a second Ctrl-C does not.
         """
         RULES["handler"](plain_function(handler, "handler"), "handler")
-        first = backoff if backoff is BACKOFF else RULES["backoff"](backoff, "backoff")
-        longest = max_backoff if max_backoff is MAX_BACKOFF else RULES["max_backoff"](max_backoff, "max_backoff")
         thread = self._thread
-        running = thread.client._running(handler, optional(RETRY)(retry, "retry"), first, longest)
+        running = thread.client._running(handler, optional(RETRY)(retry, "retry"))
         concurrency = RULES["concurrency"](concurrency, "concurrency")
         _call(thread, running.prepare)
         with thread.turn:
@@ -136,31 +125,30 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
             raise errors[0]
 
     def _work(self, handler: Handler[ReadK, ReadV], running: Running) -> None:
-        thread, backoff, job = self._thread, running.new_backoff(), None
+        thread, job = self._thread, None
         thread.client._taking.tasks.outputs.watch_caller()
         spans = thread.client._spans
         try:
             while True:
                 with thread.turn:
                     job = running.step()
-                    is_decoded = job is not None and running.is_decoded(job)
+                    is_ready = job is not None and running.is_ready(job)
                 if job is None:
                     if (job := _call(thread, running.take)) is None:
                         return
                     with thread.turn:
-                        is_decoded = running.is_decoded(job)
-                if not is_decoded and not _call(thread, running.decode, job, backoff):
+                        is_ready = running.is_ready(job)
+                if not is_ready and not _call(thread, running.get_ready, job):
                     continue
                 try:
                     with nullcontext() if spans is None else spans.processing(job.record):
                         result = handler(job.record)
                 except Exception as error:  # noqa: BLE001 - the policy decides
-                    _call(thread, running.failed, job, error, backoff)
+                    _call(thread, running.failed, job, error)
                     continue
                 check_has_ended(result, "handler")
                 with thread.turn:
                     running.done(job)
-                backoff.failures = 0
         finally:
             with thread.turn:
                 running.abandon(job)

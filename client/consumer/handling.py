@@ -15,11 +15,12 @@ import trio
 
 from barnabas.client.callers.frames import End, Loop
 from barnabas.client.cluster import Cluster
-from barnabas.client.consumer.current_batch import CurrentBatch, OthersUnfinished
+from barnabas.client.consumer.current_batch import CurrentBatch, OffsetsRefused
 from barnabas.client.consumer.in_flight_records import Delivery
-from barnabas.client.dead_letters.headers import Stage, failure_headers, name_of
+from barnabas.client.dead_letters.headers import Stage, failure_headers
 from barnabas.client.dead_letters.policy import Attempts, DeadLetters, as_policy, retry_of
-from barnabas.client.dead_letters.retry import Retry, is_fatal, is_hasty
+from barnabas.client.dead_letters.reports import failure_text, log_retry
+from barnabas.client.dead_letters.retry import Retry, is_fatal
 from barnabas.client.dead_letters.writer import write_dead_letter
 from barnabas.client.deserializer import UndecodableRecord
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError, NoBrokersAvailable, TimedOut
@@ -28,13 +29,9 @@ from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer.transactions import ProducerFenced
 
 _log: Final = logging.getLogger("barnabas.client")
-_ALWAYS_FATAL: Final = (ClientClosed, CommitFailed, OthersUnfinished, ProducerFenced)
+_ALWAYS_FATAL: Final = (ClientClosed, CommitFailed, OffsetsRefused, ProducerFenced)
 """These would fail every later record too."""
 _CHECK_INTERVAL: Final = 1.0
-_HASTY: Final = (
-    "a record was given up after %.1f s, so a short outage would send every record to the dead-letter topic: "
-    "use run(..., retry=Retry()), which tries for 15 minutes"
-)
 
 
 @contextmanager
@@ -74,13 +71,11 @@ class Failures:
         policy = None if dead_letters is None else as_policy(dead_letters, "dead_letters")
         if retry is not None and policy is not None and policy != DeadLetters(policy.topic):
             raise ConfigurationError("retry decides how to try again: give dead_letters only the name of its topic")
-        self._retry: Final = retry or (Retry(attempts=1) if policy is None else retry_of(policy))
+        self._retry: Final = retry or (Retry() if policy is None else retry_of(policy))
         self._cluster: Final = cluster
         self._reading: Final = reading
         self._group: Final = group
         self._handler: Final = handler
-        self._warns_of_haste = retry is None
-        self.has_retry: Final = retry is not None
         self.topic: Final = None if policy is None else policy.topic
 
     async def prepare(self) -> None:
@@ -126,15 +121,11 @@ class Failures:
         pause = attempts.failed(tp, original.offset, error, now)
         count = attempts.count(tp, original.offset)
         if pause is not None:
-            level = logging.WARNING if self.has_retry and count == 1 else logging.INFO
-            _log.log(level, "%s; trying again in %.3g s", _failure_text(original, error), pause)
+            log_retry(original, error, count, f"trying again in {pause:.3g} s")
             return pause
         if self.topic is None:
             raise error
         await self._write(self.topic, original, error, "TASK_PUT", self._handler, count)
-        if self._warns_of_haste and is_hasty(self._retry, error, elapsed := attempts.elapsed(tp, now)):
-            self._warns_of_haste = False
-            _log.warning(_HASTY, elapsed)
         attempts.forget(tp)
         return None
 
@@ -156,7 +147,7 @@ class Failures:
         headers = failure_headers(original, error, stage=stage, by=by, group=self._group, attempts=count)
         await write_dead_letter(self._cluster, topic, original, headers)
         self._reading.given_up += 1
-        _log.warning("%s; it is now in %s", _failure_text(original, error), topic)
+        _log.warning("%s; it is now in %s", failure_text(original, error), topic)
 
 
 class Handling:
@@ -168,6 +159,8 @@ class Handling:
         self._reading: Final = reading
         self._attempts: Final = self.failures.new_attempts()
         self._block: Final = only_handler(self._reading)
+        self._retried: ConsumerRecord | None = None
+        """The record that was last given to the handler again. If another fails next, it has succeeded."""
 
     def __enter__(self) -> None:
         self._block.__enter__()
@@ -184,13 +177,13 @@ class Handling:
 
     async def failed(self, delivery: Delivery, original: ConsumerRecord, error: Exception) -> bool:
         """The handler raised this error. Returns whether to call it again. Otherwise go on with the next record."""
+        retried, self._retried = self._retried, None
+        if retried is not None and retried is not original:
+            self._attempts.forget((retried.topic, retried.partition))
         if (pause := await self.failures.failed(self._attempts, original, error)) is None:
             return False
-        if not (is_kept := await self._reading.wait_with_record(delivery, pause)):
+        if is_kept := await self._reading.wait_with_record(delivery, pause):
+            self._retried = original
+        else:
             delivery.known_end, delivery.batch = End.FAILED, None
         return is_kept
-
-
-def _failure_text(record: ConsumerRecord, error: BaseException) -> str:
-    """It leaves out the error's message, which often quotes the record."""
-    return f"{record.topic}-{record.partition}, offset {record.offset} failed with {name_of(type(error))}"

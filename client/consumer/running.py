@@ -45,7 +45,7 @@ class Running:
         self._handler: Final = handler
         self._traced: Final = traced
         self._failures: Final = failures
-        self._schedule: Final = Schedule(concurrency, pauses_hold_handlers=not failures.has_retry)
+        self._schedule: Final = Schedule(concurrency)
         self._attempts: Final[dict[tuple[TopicPartition, int], Attempts]] = {}
         """Of the records that have failed. Their counts outlive a rebalance."""
         self._held_back: set[TopicPartition] = set()
@@ -95,7 +95,7 @@ class Running:
             except StopAsyncIteration:
                 is_at_end = True
             # An error must not wait for minutes of retries.
-            is_cut_short = self._read_error is not None and self._failures.has_retry and schedule.has_failures
+            is_cut_short = self._read_error is not None and schedule.has_failures
             schedule.is_draining = reading.is_draining or is_cut_short
             schedule.wake(reading.now())
             if jobs := list(islice(iter(schedule.start, None), starts)):

@@ -6,12 +6,12 @@ These rules hold:
   its own. With one handler, a lane is a whole partition.
 - Of the records that may run, the one that was read first does. At most `concurrency` run at a time.
 - A record holds back its partition's commit from `add` until `finish`, unless its running handler has committed it.
-- A record that waits for its next attempt keeps its lane busy. It keeps its handler only if `pauses_hold_handlers`.
+- A record that waits for its next attempt keeps its lane busy, but no handler.
 - The unfinished records are limited in number and in bytes. A finished one takes no memory. A partition with a record
   that has failed has a limit of its own, so that it stops no other partition.
 - A running record keeps its lane busy even if its partition is lost, because the partition may come back.
-- A drain still runs the records before one that has begun. Otherwise no commit could cover that one. It waits for a
-  pause only if that holds a handler.
+- A drain still runs the records before one that has begun. Otherwise no commit could cover that one. It waits for no
+  pause.
 """
 
 from __future__ import annotations
@@ -62,9 +62,8 @@ class Schedule:
     passes it. A job that was forgotten leaves it at once, even while its handler runs.
     """
 
-    def __init__(self, concurrency: int, *, pauses_hold_handlers: bool = True) -> None:
+    def __init__(self, concurrency: int) -> None:
         self._concurrency: Final = concurrency
-        self._pauses_hold_handlers: Final = pauses_hold_handlers
         self._unfinished: Final[dict[int, Job]] = {}
         """By number, so in the order of reading."""
         self._counts: Final = Counter[TopicPartition]()
@@ -76,7 +75,7 @@ class Schedule:
         self._waiting: list[tuple[float, int, Job]] = []
         """A heap, by the time of the next attempt."""
         self._failed: Final[dict[TopicPartition, set[int]]] = {}
-        """The unfinished jobs that have had a pause without their handler."""
+        """The unfinished jobs that have had a pause."""
         self._lanes: Final[dict[object, deque[Job]]] = {}
         """The jobs behind each that is ready, running or waiting."""
         self._furthest: Final[dict[TopicPartition, int]] = {}
@@ -112,7 +111,7 @@ class Schedule:
     @property
     def is_busy(self) -> bool:
         """Whether every handler is in use."""
-        return len(self._running) + len(self._waiting) * self._pauses_hold_handlers >= self._concurrency
+        return len(self._running) >= self._concurrency
 
     @property
     def next_attempt(self) -> float:
@@ -173,16 +172,15 @@ class Schedule:
             return
         del self._running[job.number]
         heappush(self._waiting, (until, job.number, job))
-        if not self._pauses_hold_handlers:
-            self._failed.setdefault(job.topic_partition, set()).add(job.number)
+        self._failed.setdefault(job.topic_partition, set()).add(job.number)
 
     def wake(self, now: float) -> None:
-        """End the pauses that are over, and those that a drain does not wait for."""
+        """End the pauses that are over, and in a drain all of them."""
         while self._waiting and self._waiting[0][0] <= now:
             heappush(self._ready, heappop(self._waiting)[1:])
         if self.is_draining:
             for _, _, job in self._waiting:
-                if job.is_wanted and not (self._pauses_hold_handlers and self.is_overtaken(job)):
+                if job.is_wanted:
                     for later in self._unfinished.values():
                         later.is_wanted &= later.topic_partition != job.topic_partition or later.number < job.number
             self._end_unwanted_pauses()

@@ -15,29 +15,22 @@ from barnabas.protocol.types import TopicPartition
 
 @dataclass(frozen=True)
 class DeadLetters:
-    """What `Consumer.handle` does with a record whose handler raises an exception. Times are in seconds.
+    """A dead-letter topic, and how to retry before a record goes there. The other arguments are those of `Retry`.
 
-    Args:
-        topic: the dead-letter topic.
-        attempts: how often the handler is called for one record, the first call included.
-        backoff: the pause after the first failure. Each later pause is twice as long.
-        max_backoff: the longest pause.
-        not_retried: errors that another attempt cannot mend. The record goes to the topic at once.
-        fatal: errors that are not the record's fault. `handle` raises them, and the record is read again later.
+    Without `attempts`, a record is tried for 15 minutes. With it, only the attempts count.
     """
 
     topic: str
     _: KW_ONLY
-    attempts: int = 3
-    backoff: float | timedelta = 0.5
-    max_backoff: float | timedelta = 60.0
+    attempts: int | None = None
+    backoff: float | timedelta = Retry.backoff
+    max_backoff: float | timedelta | None = None
     not_retried: ErrorTypes = ()
     fatal: ErrorTypes = ()
 
     def __post_init__(self) -> None:
         if not rules.text(self.topic, "topic"):
             raise ConfigurationError("the dead-letter topic needs a name")
-        rules.whole(1)(self.attempts, "attempts")
         retry = retry_of(self)
         object.__setattr__(self, "not_retried", retry.not_retried)
         object.__setattr__(self, "fatal", retry.fatal)
@@ -45,11 +38,12 @@ class DeadLetters:
 
 def retry_of(policy: DeadLetters) -> Retry:
     """The retries that come before the dead letter."""
+    longest = max(rules.seconds(Retry.max_backoff, "max_backoff"), rules.seconds(policy.backoff, "backoff"))
     return Retry(
-        duration=inf,
+        duration=Retry.duration if policy.attempts is None else inf,
         attempts=policy.attempts,
         backoff=policy.backoff,
-        max_backoff=policy.max_backoff,
+        max_backoff=longest if policy.max_backoff is None else policy.max_backoff,
         not_retried=policy.not_retried,
         fatal=policy.fatal,
     )
@@ -94,5 +88,5 @@ class Attempts:
         return now - self._since[tp]
 
     def forget(self, tp: TopicPartition) -> None:
-        """The partition's record is in the dead-letter topic."""
+        """The partition's record is finished."""
         self._failures.pop(tp, None)

@@ -5,19 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, Final
+from typing import Any
 
 from barnabas.backoff import pause_after
 from barnabas.client.arguments import rules
 from barnabas.client.errors import ConfigurationError
 
 ErrorTypes = type[Exception] | Iterable[type[Exception]]
-HASTY_SECONDS: Final = 60.0
 
 
 @dataclass(frozen=True, kw_only=True)
 class Retry:
-    """How `run` retries a record whose handler raises an exception. Times are in seconds.
+    """How a consumer retries a record whose handler raises an exception. Times are in seconds.
 
     Args:
         duration: how long to try, from the record's first failure. `math.inf` never gives up.
@@ -62,11 +61,6 @@ def next_pause(retry: Retry, error: BaseException, *, failures: int, elapsed: fl
         return None
     first, longest = rules.seconds(retry.backoff, "backoff"), rules.seconds(retry.max_backoff, "max_backoff")
     return min(pause_after(failures - 1, first, longest), left)
-
-
-def is_hasty(retry: Retry, error: BaseException, elapsed: float) -> bool:
-    """Whether a record was given up so soon that a database's restart could have caused it."""
-    return elapsed < HASTY_SECONDS and not _has(error, _error_types(retry.not_retried, "not_retried"))
 
 
 def leaves(error: BaseException) -> Iterator[BaseException]:

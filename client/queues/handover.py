@@ -12,7 +12,7 @@ from typing import Final
 import trio
 
 from barnabas.client.admin.configs import describe_configs
-from barnabas.client.admin.queues import COPIES_RECORD, DEAD_LETTER_TOPIC
+from barnabas.client.admin.queues import COPIES_RECORD, DEAD_LETTER_TOPIC, add_dead_letter_topic, dead_letter_topic
 from barnabas.client.cluster import Cluster
 from barnabas.client.config_kinds import GROUP
 from barnabas.client.dead_letters.headers import Stage, failure_headers, pointer_headers
@@ -40,47 +40,59 @@ class Handover:
         self._nursery: trio.Nursery | None = None
         self._producer: SupervisedProducer | None = None
         self._opening: Final = trio.Lock()
+        self._settings: dict[str, str] = {}
+        """The group's, as last seen."""
+        self._looking: Final = trio.Lock()
 
     def start(self, nursery: trio.Nursery) -> None:
         """The producer of the copies runs there, from the first copy until the nursery is cancelled."""
         self._nursery = nursery
 
-    async def prepare(self, retry: Retry | None) -> int | None:
+    async def prepare(self, retry: Retry) -> int | None:
         """Returns the group's delivery limit, if it can be read. Raises DelaysNotEnabled if the policy needs them."""
-        if retry is not None and needs_delays(retry):
+        if needs_delays(retry):
             for topic in self._topics:
                 try:
                     await find_waiting_topic(self._cluster, waiting_topic(topic))
                 except DelaysNotEnabled as error:
                     error.args = (f"retry lasts over {LONGEST_HOLD:g} s, so it sends jobs again later; but {error}",)
                     raise
-        settings, obstacle = None, "no broker has answered in time"
         try:
             with trio.move_on_after(_TIMEOUT_AT_START):
-                settings = await self._settings()
+                await self._read_settings()
         except ClientError as error:
-            obstacle = str(error)
-        if settings is None:
-            level = logging.DEBUG if retry is None else logging.WARNING
-            _log.log(level, "share group %s: run() cannot read its dead-letter topic's name: %s", self.group, obstacle)
-            return None
-        if retry is not None and not self._dead_letter_topic(settings):
-            advice = "Admin.create_queue gives it one"
-            _log.warning("share group %s has no dead-letter topic, so jobs may be dropped: %s", self.group, advice)
-        return int(limit) if (limit := settings.get(_DELIVERY_LIMIT)) else None
+            _log.warning("share group %s: run() cannot read its dead-letter topic's name: %s", self.group, error)
+        self._check_source(self._topic)
+        return int(limit) if (limit := self._settings.get(_DELIVERY_LIMIT)) else None
+
+    async def secure_dead_letter_topic(self) -> str:
+        """Returns the group's dead-letter topic. If it has none, it gets one. Raises ClientError if that fails."""
+        async with self._looking:
+            known = self._topic
+            try:
+                await self._read_settings()
+            except ClientError as error:
+                if not known:
+                    raise
+                _log.warning(
+                    "share group %s: cannot check that %s is its dead-letter topic: %s", self.group, known, error
+                )
+            if DEAD_LETTER_TOPIC not in self._settings:
+                raise ConfigurationError("these brokers have no dead-letter topics for share groups")
+            self._check_source(self._topic or dead_letter_topic(self.group))
+            if not self._topic:
+                self._settings |= await add_dead_letter_topic(self._cluster, self.group, self._topics)
+                _log.warning("share group %s had no dead-letter topic, and now has %s", self.group, self._topic)
+            return self._topic
 
     async def write_dead_letter(
-        self, job: ConsumerRecord, error: BaseException, stage: Stage, by: object, attempts: int
-    ) -> str | None:
-        """Returns the group's dead-letter topic, or None if it has none. Raises ClientError."""
-        settings = await self._settings()
-        if not (topic := self._dead_letter_topic(settings)):
-            return None
+        self, topic: str, job: ConsumerRecord, error: BaseException, stage: Stage, by: object, attempts: int
+    ) -> None:
+        """Raises ClientError."""
         headers = failure_headers(job, error, stage=stage, by=by, group=self.group, attempts=attempts)
-        if settings.get(COPIES_RECORD, "").lower() != "true":
+        if self._settings.get(COPIES_RECORD, "").lower() != "true":
             job, headers = replace(job, key=None, value=None), pointer_headers(headers)
         await write_dead_letter(self._cluster, topic, job, headers)
-        return topic
 
     async def resend(self, job: ConsumerRecord, delay: float, attempts: int, elapsed: float) -> None:
         """Return when the waiting topic has the job's copy. Raises ClientError."""
@@ -99,14 +111,17 @@ class Handover:
             task_status.started(producer)
             await trio.sleep_forever()
 
-    async def _settings(self) -> dict[str, str]:
+    async def _read_settings(self) -> None:
         names = [_DELIVERY_LIMIT, DEAD_LETTER_TOPIC, COPIES_RECORD]
         found = (await describe_configs(self._cluster, GROUP, [self.group], names))[self.group]
         if isinstance(found, ClientError):
             raise found
-        return {each.name: (each.value or "").strip() for each in found}
+        self._settings = {each.name: (each.value or "").strip() for each in found}
 
-    def _dead_letter_topic(self, settings: dict[str, str]) -> str:
-        if (topic := settings.get(DEAD_LETTER_TOPIC, "")) in self._topics:
+    @property
+    def _topic(self) -> str:
+        return self._settings.get(DEAD_LETTER_TOPIC, "")
+
+    def _check_source(self, topic: str) -> None:
+        if topic in self._topics:
             raise ConfigurationError(f"this consumer reads {topic}, so its dead letters would come back forever")
-        return topic

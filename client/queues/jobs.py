@@ -116,6 +116,19 @@ class Jobs:
         """Whether the group gives the record up if it is released. An unknown limit is taken to be the default."""
         return job.record.delivery_count >= (self.delivery_limit or DEFAULT_DELIVERY_LIMIT)
 
+    def has_few_deliveries_left(self, job: Job) -> bool:
+        """Whether a few more restarts would make the group give the record up."""
+        return job.record.delivery_count >= self._alone_from
+
+    @property
+    def can_afford_a_stop(self) -> bool:
+        """Whether all records of this consumer have deliveries to spare.
+
+        A stop may cost a record two, because a fetch that is open acquires it again after its release.
+        """
+        limit = self.delivery_limit or DEFAULT_DELIVERY_LIMIT
+        return all(lease.delivery_count + 2 < limit for lease in self._held.leases() if lease.open)
+
     def start(self, now: float) -> Job | None:
         """The job for a free worker. Call `end` when its attempt is over."""
         if self._alone is not None and self._alone.is_locked(now):

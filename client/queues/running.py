@@ -13,12 +13,12 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.client.dead_letters.headers import Stage, name_of
-from barnabas.client.dead_letters.retry import HASTY_SECONDS, Retry, is_fatal, next_pause
+from barnabas.client.dead_letters.headers import Stage
+from barnabas.client.dead_letters.reports import failure_text, log_retry
+from barnabas.client.dead_letters.retry import Retry, is_fatal, next_pause
 from barnabas.client.deserializer import UndecodableRecord
-from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError, UnreadableRecords
+from barnabas.client.errors import ClientClosed, ClientError, UnreadableRecords
 from barnabas.client.producer.transactions import ProducerFenced
-from barnabas.client.queues.backoff import BACKOFF, MAX_BACKOFF, Backoff
 from barnabas.client.queues.handover import Handover
 from barnabas.client.queues.jobs import Job, Jobs
 from barnabas.client.queues.leases import ACCEPT, REJECT, RELEASE
@@ -28,38 +28,20 @@ from barnabas.client.queues.taking import Taking
 _log: Final = logging.getLogger("barnabas.client")
 _ALWAYS_FATAL: Final = (ClientClosed, ProducerFenced)
 """These would fail every later job too."""
-_HASTY: Final = (
-    "a job has failed %d deliveries within seconds, so a short outage would make the group give up every job: "
-    "use run(..., retry=Retry()), which tries for 15 minutes"
-)
+_KEPT_PAUSE: Final = 30.0
+"""Between the attempts of a job that cannot be given up."""
 
 
 class Running:
-    """Without `retry`, a failed job is released after a pause of its worker."""
+    """A job leaves the queue only when it is done, or when a dead-letter topic or a delayed copy takes its place."""
 
-    def __init__(
-        self,
-        taking: Taking[Any, Any],
-        jobs: Jobs,
-        handover: Handover,
-        handler: object,
-        retry: Retry | None,
-        pauses: tuple[float, float],
-    ) -> None:
-        first, longest = pauses
-        if retry is not None and (first is not BACKOFF or longest is not MAX_BACKOFF):  # even if they are equal
-            raise ConfigurationError("retry decides the pauses: write retry=Retry(backoff=..., max_backoff=...)")
-        self._pauses: Final = pauses
+    def __init__(self, taking: Taking[Any, Any], jobs: Jobs, handover: Handover, handler: object, retry: Retry) -> None:
         self._taking: Final = taking
         self._jobs: Final = jobs
         self._handover: Final = handover
         self._handler: Final = handler
         self._retry: Final = retry
-        self._warns_of_haste = True
-
-    def new_backoff(self) -> Backoff:
-        """Each worker has one."""
-        return Backoff(*self._pauses)
+        self._has_secured = False
 
     async def prepare(self) -> None:
         """Raises ClientError if the policy cannot be carried out, so that nobody first learns it at a failure."""
@@ -125,32 +107,44 @@ class Running:
         record.attempt = history.failures + 1
         return not history.is_handed_over
 
-    def is_decoded(self, job: Job) -> bool:
-        """Decode the job's record, if that needs no waiting and does not fail. Otherwise call `decode`."""
-        return self._taking.try_to_decode(job.record)
+    def is_ready(self, job: Job) -> bool:
+        """Decode the job's record, if that needs no waiting and does not fail. Otherwise call `get_ready`."""
+        return (job.record.delivery_count == 1 or not self._is_at_risk(job)) and self._taking.try_to_decode(job.record)
 
-    async def decode(self, job: Job, backoff: Backoff) -> bool:
-        """Returns whether the handler gets the job. The same bytes would fail again, so `retry` does not try them."""
+    def _is_at_risk(self, job: Job) -> bool:
+        """Crashes and restarts use up deliveries too. After the last, only a dead-letter topic saves the job."""
+        return not self._has_secured and self._jobs.has_few_deliveries_left(job)
+
+    async def get_ready(self, job: Job) -> bool:
+        """Returns whether the handler gets the job. Bytes that cannot be decoded would fail again, so have no retry."""
         try:
-            await self._taking.decode(job.record)
+            if self._is_at_risk(job):
+                await self._secure(job)
+            if not self._taking.try_to_decode(job.record):
+                await self._taking.decode(job.record)
         except UndecodableRecord as error:
-            cause, retry = error.__cause__ or error, self._retry
+            cause = error.__cause__ or error
             self._jobs.failed(job, self._taking.now())
-            if retry is None:
-                _log.error("released without handling: %s", error)
-                await self._release_later(job, backoff)
-            elif is_fatal(retry, error) or is_fatal(retry, cause, _ALWAYS_FATAL):
+            if is_fatal(self._retry, error) or is_fatal(self._retry, cause, _ALWAYS_FATAL):
                 raise
-            else:
-                of_key, of_value = self._taking.deserializers
-                stage: Stage = "KEY_CONVERTER" if error.is_key else "VALUE_CONVERTER"
-                await self._give_up(job, cause, stage, of_key if error.is_key else of_value)
+            of_key, of_value = self._taking.deserializers
+            stage: Stage = "KEY_CONVERTER" if error.is_key else "VALUE_CONVERTER"
+            if not await self._give_up(job, cause, stage, of_key if error.is_key else of_value):
+                raise
             return False
         except BaseException:  # a lookup has failed, or was cancelled
             self._jobs.end(job)
             self._taking.put_back([job.record])
             raise
         return True
+
+    async def _secure(self, job: Job) -> None:
+        try:
+            await self._handover.secure_dead_letter_topic()
+        except ClientError as obstacle:
+            _log.warning("%s has few deliveries left, and may have no dead-letter topic: %s", _location(job), obstacle)
+        else:
+            self._has_secured = True
 
     # The end of an attempt
 
@@ -167,31 +161,29 @@ class Running:
         self._jobs.end(job)
         self._taking.settle([job.record], outcome)
 
-    async def failed(self, job: Job, error: Exception, backoff: Backoff) -> None:
-        """The handler has raised this error. Raises it if it is fatal."""
+    async def failed(self, job: Job, error: Exception) -> None:
+        """The handler has raised this error. Raises it if the worker must stop."""
         now, history, retry = self._taking.now(), job.history, self._retry
         self._jobs.failed(job, now)
-        if retry is None:
-            location, count = _location(job), job.record.delivery_count
-            _log.error("the handler failed for %s, on delivery %d", location, count, exc_info=error)
-            await self._release_later(job, backoff)
-            return
         if is_fatal(retry, error, _ALWAYS_FATAL):
             raise error
         elapsed = now - history.since
         pause = next_pause(retry, error, failures=history.failures, elapsed=elapsed)
         if not job.is_open or not job.is_locked(now):
             why = "the group will deliver it again" if job.is_open else "the handler has given it an outcome"
-            _log.warning("%s; %s", _failure(job, error), why)
+            _log.warning("%s; %s", failure_text(job.record, error), why)
             self._jobs.end(job)
         elif pause is None:
-            await self._give_up(job, error, "TASK_PUT", self._handler)
+            if not await self._give_up(job, error, "TASK_PUT", self._handler):
+                raise error
         elif not await self._maybe_resend(job, error, delay_for(retry, pause, elapsed), elapsed):
-            level = logging.WARNING if history.failures == 1 else logging.INFO
-            _log.log(level, "%s; trying again in %.3g s", _failure(job, error), pause)
-            self._jobs.end(job)
-            self._jobs.postpone(job, pause, self._taking.now())
-            self._taking.wake_all()
+            log_retry(job.record, error, history.failures, f"trying again in {pause:.3g} s")
+            self._postpone(job, pause)
+
+    def _postpone(self, job: Job, pause: float) -> None:
+        self._jobs.end(job)
+        self._jobs.postpone(job, pause, self._taking.now())
+        self._taking.wake_all()
 
     async def _maybe_resend(self, job: Job, error: Exception, delay: float | None, elapsed: float) -> bool:
         """Returns whether a copy has taken the job's place."""
@@ -204,52 +196,33 @@ class Running:
             return False
         job.history.is_handed_over = True
         self._end(job, ACCEPT)
-        level = logging.WARNING if job.history.failures == 1 else logging.INFO
-        _log.log(level, "%s; it is sent again, and arrives in %.0f s", _failure(job, error), delay)
+        log_retry(job.record, error, job.history.failures, f"it is sent again, and arrives in {delay:.0f} s")
         return True
 
-    async def _give_up(self, job: Job, error: BaseException, stage: Stage, by: object) -> None:
-        attempts = job.history.failures
+    async def _give_up(self, job: Job, error: BaseException, stage: Stage, by: object) -> bool:
+        """Returns False if the worker must stop, because the job has nowhere to go."""
+        attempts, failure = job.history.failures, failure_text(job.record, error)
         try:
-            topic = await self._handover.write_dead_letter(job.as_written(), error, stage, by, attempts)
+            topic = await self._handover.secure_dead_letter_topic()
+        except ClientError as obstacle:
+            _log.error("%s, and stays in the queue for lack of a dead-letter topic: %s", failure, obstacle)
+            if self._jobs.can_afford_a_stop:
+                return False
+            self._postpone(job, _KEPT_PAUSE)
+            return True
+        try:
+            await self._handover.write_dead_letter(topic, job.as_written(), error, stage, by, attempts)
         except ClientError as obstacle:
             outcome, fate = REJECT, f"rejected, and only the broker can write a dead letter: {obstacle}"
         else:
-            job.history.is_handed_over = topic is not None
-            outcome = REJECT if topic is None else ACCEPT
-            fate = "rejected and dropped: the group has no dead-letter topic" if topic is None else f"now in {topic}"
+            job.history.is_handed_over = True
+            outcome, fate = ACCEPT, f"now in {topic}"
         self._end(job, outcome)
         self._jobs.given_up += 1
         trace = error if outcome == REJECT else None  # nothing else keeps it
-        _log.error(
-            "%s, and is given up after attempt %d; it is %s", _failure(job, error), attempts, fate, exc_info=trace
-        )
-
-    async def _release_later(self, job: Job, backoff: Backoff) -> None:
-        """Release the job after a pause, unless its handler has given it an outcome. `stop` ends the pause."""
-        jobs, count = self._jobs, job.record.delivery_count
-        jobs.end(job)
-        if not job.is_open:
-            return
-        if not jobs.ration:
-            self._taking.wake_all()
-        try:
-            await self._taking.pause(backoff.failed(count))
-        finally:
-            self._end(job, RELEASE)
-        if jobs.is_last_delivery(job):
-            if jobs.delivery_limit is not None:
-                jobs.given_up += 1
-                _log.error("%s has used its last delivery, so the group gives it up", _location(job))
-            if self._warns_of_haste and self._taking.now() - job.history.since < HASTY_SECONDS:
-                self._warns_of_haste = False
-                _log.warning(_HASTY, count)
+        _log.error("%s, and is given up after attempt %d; it is %s", failure, attempts, fate, exc_info=trace)
+        return True
 
 
 def _location(job: Job) -> str:
     return f"{job.record.topic}-{job.record.partition}, offset {job.record.offset}"
-
-
-def _failure(job: Job, error: BaseException) -> str:
-    """It leaves out the error's message, which often quotes the record."""
-    return f"{_location(job)} failed with {name_of(type(error))}"

@@ -24,7 +24,6 @@ from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.positions import ConsumerRecord, K, V
 from barnabas.client.queues.acquiring import Acquiring, AcquiringConfig
-from barnabas.client.queues.backoff import BACKOFF, MAX_BACKOFF
 from barnabas.client.queues.handover import Handover
 from barnabas.client.queues.jobs import Jobs
 from barnabas.client.queues.leases import ACCEPT, REJECT, RELEASE, ShareRecord
@@ -68,8 +67,6 @@ RULES: Final[dict[str, Rule]] = {
     "fetch_max_bytes": whole(1),
     "max_processing_time": positive_seconds,
     "concurrency": whole(1),
-    "backoff": interval,
-    "max_backoff": interval,
     "handler": handler_rule,
     "record": anything,
     "records": anything,
@@ -227,26 +224,18 @@ class ShareConsumer(TrioClient, Generic[K, V]):
     async def _take(self, limit: int, wait: float) -> list[ShareRecord[K, V]]:
         return await self._taking.take(limit, wait)
 
-    async def run(
-        self,
-        handler: Handler[K, V],
-        *,
-        concurrency: int = 1,
-        retry: Retry | None = None,
-        backoff: float = BACKOFF,
-        max_backoff: float = MAX_BACKOFF,
-    ) -> None:
+    async def run(self, handler: Handler[K, V], *, concurrency: int = 1, retry: Retry | None = None) -> None:
         """Call an async function for each record, up to `concurrency` at a time, until `stop` or a cancellation.
 
         A handler that returns acknowledges its record. If it raises an exception, `retry` decides when it is called
-        again. The record stays locked meanwhile, and the workers go on with others. A record that is given up, or
-        cannot be decoded, goes to the group's dead-letter topic with its exception. A policy that lasts over 15 minutes
-        sends the record again with a delay, so its topics must take delayed records.
+        again: by default for 15 minutes. The record stays locked meanwhile, and the workers go on with others. A policy
+        that lasts longer sends the record again with a delay, so its topics must take delayed records.
 
-        Without `retry`, the worker pauses for `backoff` seconds and releases the record. The pause doubles with
-        each further failure of the worker or the record, up to `max_backoff`.
+        A record that is given up, or cannot be decoded, goes to the group's dead-letter topic with its exception. A
+        group without one gets `dlq.GROUP`. If the brokers refuse that, the record stays in the queue and `run` raises
+        its exception, unless stopping would use up one of a record's last deliveries.
         """
-        running = self._running(handler, retry, backoff, max_backoff)
+        running = self._running(handler, retry)
         await running.prepare()
         running.begin()
         try:
@@ -258,28 +247,27 @@ class ShareConsumer(TrioClient, Generic[K, V]):
         finally:
             running.end()
 
-    def _running(self, handler: object, retry: Retry | None, first: float, longest: float) -> Running:
-        return Running(self._taking, self._jobs, self._handover, handler, retry, (first, longest))
+    def _running(self, handler: object, retry: Retry | None) -> Running:
+        return Running(self._taking, self._jobs, self._handover, handler, retry or Retry())
 
     async def _work(self, handler: Callable[[ShareRecord[K, V]], object], running: Running) -> None:
         self._taking.tasks.outputs.watch_caller()
-        backoff, job = running.new_backoff(), None
+        job = None
         try:
             while (job := running.step() or await running.take()) is not None:
-                if not running.is_decoded(job) and not await running.decode(job, backoff):
+                if not running.is_ready(job) and not await running.get_ready(job):
                     continue
                 try:
                     with nullcontext() if self._spans is None else self._spans.processing(job.record):
                         if is_async := isawaitable(result := handler(job.record)):
                             await result_of(result)
                 except Exception as error:  # noqa: BLE001 - the policy decides
-                    await running.failed(job, error, backoff)
+                    await running.failed(job, error)
                     job = None  # its next attempt may be another worker's
                     continue
                 if not is_async:
                     raise ConfigurationError("handler must be async: the blocking client runs plain functions")
                 running.done(job)
-                backoff.failures = 0
         finally:
             running.abandon(job)
 

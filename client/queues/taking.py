@@ -45,7 +45,6 @@ class Taking(Generic[K, V]):
         self.deserializers: Final = deserializer.given
         self.tasks: Final = make_tasks(self.wake_next)
         self._waiters: Final = trio.lowlevel.ParkingLot()
-        self._pausing: Final = trio.lowlevel.ParkingLot()
         self._looking_up: Final = trio.StrictFIFOLock()
         self._undecodable: list[ShareRecord[Any, Any]] = []
         """Records that the user has only in an error. They are released when somebody asks for more."""
@@ -65,16 +64,12 @@ class Taking(Generic[K, V]):
     def close(self) -> None:
         """Return no more records."""
         self.is_open, self._yield_at = False, -inf
-        self._end_waits()
+        self._waiters.unpark_all()
 
     def stop(self) -> None:
         """End all loops when they next ask for a record. Any thread or signal handler may call this."""
         self._acquiring.is_stopped, self._yield_at = True, -inf
-        self._later(self._end_waits)
-
-    def _end_waits(self) -> None:
-        self._waiters.unpark_all()
-        self._pausing.unpark_all()
+        self._later(self._waiters.unpark_all)
 
     def put_back(self, records: list[ShareRecord[Any, Any]]) -> None:
         """The caller of `take` was interrupted, and has not seen these records."""
@@ -93,12 +88,6 @@ class Taking(Generic[K, V]):
             is_news |= settle(record, kind, now)
         if is_news:
             self._soon(self.tasks.wake)
-
-    async def pause(self, seconds: float) -> None:
-        """Sleep, until `stop` at the latest."""
-        if self.is_open and not self.is_stopped:
-            with trio.move_on_after(seconds):
-                await self._pausing.park()
 
     @property
     def is_stopped(self) -> bool:

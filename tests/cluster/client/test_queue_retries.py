@@ -10,7 +10,7 @@ from inspect import signature
 import anyio
 import pytest
 
-from barnabas.client import BrokerError, ConfigurationError, Retry
+from barnabas.client import BrokerError, ConfigurationError, Retry, UndecodableRecord
 from barnabas.client.dead_letters.headers import read_failure
 from barnabas.testing import kafka
 from tests.support.client import kinds
@@ -160,29 +160,47 @@ async def test_a_fatal_error_ends_run_and_releases_the_jobs(one, kind):
 
 
 @for_kinds()
-async def test_a_policy_is_refused_beside_the_pauses_of_a_worker(one, kind):
+async def test_a_policy_of_another_type_is_refused(one, kind):
     async def handle(record):
         raise AssertionError
 
     async with ShareConsumer(one.bootstrap, group="g", topics="t") as queue:
-        for pause in ({"backoff": 0.1}, {"max_backoff": 10}):
-            with pytest.raises(ConfigurationError, match=r"Retry\(backoff"):
-                await queue.run(handle, retry=Retry(), **pause)
         with pytest.raises(ConfigurationError, match="a Retry"):
             await queue.run(handle, retry=3)
 
 
-@for_kinds("trio")
-async def test_without_a_dead_letter_topic_the_job_is_rejected(one, kind, caplog):
+@for_kinds()
+async def test_a_group_without_a_dead_letter_topic_gets_one(one, kind):
     named = await new_queue(one.bootstrap, 1)
+    async with Admin(one.bootstrap) as admin:
+        await admin.alter_configs("topic", {named["topics"][0]: {"max.message.bytes": 5_000_000}})
 
     async def handle(record):
         raise ConnectionError
 
     async with working(one, None, handle, named, retry=Retry(attempts=1)) as queue:
         await until(lambda: queue.statistics().records_given_up)
-    assert (queue.statistics().records_rejected, queue.statistics().records_acknowledged) == (1, 0)
-    assert "it is rejected and dropped: the group has no dead-letter topic" in caplog.text
+    [letter] = await records_of(one, topic := f"dlq.{named['group']}")
+    assert (letter.value, read_failure(letter.headers).cause) == (b"0", "ConnectionError")
+    async with Admin(one.bootstrap) as admin:
+        configs = {each.name: each.value for each in (await admin.describe_configs("topic", [topic]))[topic]}
+    assert int(configs["max.message.bytes"]) > 5_000_000
+
+
+@pytest.mark.parametrize("is_decodable", [True, False])
+@for_kinds()
+async def test_a_worker_that_may_not_create_a_dead_letter_topic_stops(one, kind, is_decodable):
+    named = await new_queue(one.bootstrap, 1)
+    await anyio.to_thread.run_sync(one.fail, "CreateTopics", "TOPIC_AUTHORIZATION_FAILED")
+
+    async def handle(record):
+        raise ConnectionError
+
+    async with ShareConsumer(one.bootstrap, **named, key_deserializer=None if is_decodable else int) as queue:
+        with pytest.raises(ConnectionError if is_decodable else UndecodableRecord):
+            await queue.run(handle, retry=Retry(attempts=1))
+    async with ShareConsumer(one.bootstrap, **named) as queue:
+        assert [each.offset for each in await take(queue, 1)] == [0]
 
 
 @for_kinds()
@@ -214,34 +232,6 @@ async def test_create_queue_makes_what_is_missing_and_keeps_the_rest(one, kind):
 
 
 @for_kinds()
-async def test_without_a_policy_a_hasty_end_is_warned_of_once(one, kind, caplog):
-    name = await queue_with(one, [b"1", b"2"], {"share.delivery.count.limit": 3})
-
-    async def handle(record):
-        raise ConnectionError
-
-    async with working(one, name, handle, concurrency=2, backoff=0.01) as queue:
-        await until(lambda: queue.statistics().records_given_up == 2)
-        await finished(one, name)
-        assert (queue.statistics().records_released, caplog.text.count("retry=Retry()")) == (6, 1)
-
-
-@for_kinds()
-async def test_without_a_policy_the_pause_follows_a_deserializers_failure(one, kind, caplog):
-    name = await queue_with(one, [b"{"])
-
-    async def handle(record):
-        raise AssertionError
-
-    async with working(one, name, handle, {"value_deserializer": json.loads}, **SLOW) as queue:
-        await until(lambda: "the deserializer failed" in caplog.text)
-        assert await queue.read(1, 0.3) == []
-        assert queue.statistics().records_released == 0
-        queue.stop()
-        await until(lambda: queue.statistics().records_released == 1)
-
-
-@for_kinds()
 async def test_a_long_pause_goes_through_the_waiting_topic(one, kind):
     name, seen = await queue_with(one, [b"job"]), []
 
@@ -259,7 +249,7 @@ async def test_a_long_pause_goes_through_the_waiting_topic(one, kind):
 
 @pytest.mark.parametrize("refused", ["DescribeConfigs", "Produce"])
 @for_kinds("trio")
-async def test_the_broker_writes_the_dead_letter_that_a_worker_may_not(one, kind, caplog, refused):
+async def test_a_refused_request_does_not_lose_the_dead_letter(one, kind, caplog, refused):
     name = await queue_with(one, [b"job"])
 
     async def handle(record):
@@ -270,6 +260,7 @@ async def test_the_broker_writes_the_dead_letter_that_a_worker_may_not(one, kind
         await until(lambda: queue.statistics().records_given_up)
         await finished(one, name)
     [letter] = await records_of(one, f"dlq.{name}")
-    assert (letter.value, read_failure(letter.headers).is_of_share_group) == (b"job", True)
-    assert "it is rejected, and only the broker can write a dead letter" in caplog.text
-    assert "ConnectionError: the cause" in caplog.text
+    by_broker = refused == "Produce"
+    assert (letter.value, read_failure(letter.headers).is_of_share_group) == (b"job", by_broker)
+    assert ("it is rejected, and only the broker can write a dead letter" in caplog.text) == by_broker
+    assert ("ConnectionError: the cause" in caplog.text) == by_broker

@@ -20,10 +20,10 @@ from barnabas.client import (
     BrokerError,
     ClientClosed,
     ConfigurationError,
+    Retry,
     ShareConsumer,
     blocking,
 )
-from barnabas.client.queues.backoff import Backoff
 from barnabas.client.queues.taking import Taking
 from barnabas.operations.doctor.diagnosis import diagnose
 from barnabas.testing import kafka
@@ -262,13 +262,6 @@ def test_the_blocking_pool_runs_again_after_an_error(one):
     assert one.lag(named["group"]) == 0
 
 
-def test_pauses_double_with_the_failures_of_the_worker_or_the_record():
-    backoff = Backoff(1, 10)
-    assert [backoff.failed(count) for count in (1, 1, 4, 1, 1)] == [1, 2, 8, 8, 10]
-    backoff.failures = 10**6
-    assert backoff.failed(1) == 10
-
-
 @pytest.mark.parametrize("kind", kinds.KINDS)
 def test_an_outage_does_not_use_up_the_queue_and_stop_ends_the_pause(one, kind):
     async def work():
@@ -284,7 +277,7 @@ def test_an_outage_does_not_use_up_the_queue_and_stop_ends_the_pause(one, kind):
 
         with anyio.fail_after(120):
             async with kinds.ShareConsumer(one.bootstrap, **named) as queue, anyio.create_task_group() as tasks:
-                tasks.start_soon(lambda: queue.run(handle, backoff=200, max_backoff=200))
+                tasks.start_soon(lambda: queue.run(handle, retry=Retry(backoff=200, max_backoff=200)))
                 await failed.wait()
                 assert await queue.read(1, 0.3) == []
                 queue.stop()
@@ -305,19 +298,19 @@ async def test_the_end_of_the_renewals_is_warned_of(one, caplog):
 def test_a_handler_that_awaits_a_cancelled_task_has_failed(one, caplog):
     async def work():
         async def handle(record):
-            if record.delivery_count == 1:
+            if record.attempt == 1:
                 task = asyncio.create_task(asyncio.Event().wait())
                 task.cancel()
                 await task
             queue.stop()
 
         async with kinds.ShareConsumer(one.bootstrap, **await new_queue(one.bootstrap, 1)) as queue:
-            await queue.run(handle, backoff=0)
+            await queue.run(handle)
             return queue.statistics()
 
     counted = kinds.run("asyncio", work)
-    assert (counted.records_released, counted.records_acknowledged) == (1, 1)
-    assert "awaited a task that was cancelled" in caplog.text
+    assert (counted.records_released, counted.records_acknowledged) == (0, 1)
+    assert "offset 0 failed with RuntimeError" in caplog.text
 
 
 def test_the_doctor_finds_dead_letter_topics_that_cannot_be_written(one):

@@ -3,7 +3,7 @@
 `run_dead_letter_seed` raises AssertionError where a promise is broken:
 - no commit covers a record that is neither handled nor in the dead-letter topic, however the handling ends;
 - a dead letter has its record's bytes, and its record was undecodable or has failed all its attempts;
-- a drain ends the handling, cuts off no handler, and repeats no finished record;
+- a drain ends the handling, cuts off no handler, and repeats no finished record unless it has passed a failed one;
 - when brokers are kind again, every record is handled or in that topic.
 """
 
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import random
 from collections import Counter
+from math import inf
 from typing import Final
 
 import trio
@@ -127,7 +128,10 @@ class Conversation:
         if None in self.ended.values():
             self.brokers.violated("a drain has cut off a handler")
         for (_, partition), start in consumer.consumed().items():
-            again = [at for (it, at), is_done in self.ended.items() if is_done and it == partition and at >= start]
+            ended = {at: is_done for (it, at), is_done in self.ended.items() if it == partition and at >= start}
+            # A drain waits for no retry, so the records that have passed a failed one run again.
+            failed = min((at for at, is_done in ended.items() if not is_done), default=inf)
+            again = [at for at in ended if at < failed]
             is_leaving = (SOURCE, partition) in consumer._reading.leaving  # a rebalance may leave gaps
             if again and not is_leaving and not self.drain_may_repeat:
                 self.brokers.violated(f"a drain repeats {again}")

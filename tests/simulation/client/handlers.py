@@ -35,7 +35,7 @@ def run_handlers_seed(seed):
 
 
 class Outage(Handlers):
-    """With a retry policy. The handlers' database is away for a while, and no sound record is given up."""
+    """The handlers' database is away for a while, and no sound record is given up."""
 
     drain_may_repeat = True
 

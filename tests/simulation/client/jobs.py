@@ -15,10 +15,11 @@ from unittest import mock
 import trio
 
 from barnabas import delays
-from barnabas.client import ClientError, Retry, ShareConsumer
+from barnabas.client import BrokerError, ClientError, Retry, ShareConsumer
 from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.dead_letters.headers import read_failure
+from barnabas.protocol.errors import ErrorCode
 from tests.simulation.delays import shop as shops
 from tests.simulation.scripted.script import until
 from tests.simulation.world.cluster import Violation
@@ -39,6 +40,8 @@ class Office:
         self.is_database_away = False
         self.seconds = 0.05
         """That a handler takes."""
+        self.restarts_after, self.stops = (), 0
+        """The exceptions that `run` may raise, and how often it has."""
         self.workers = {}
         """The function that kills each live one, by its consumer."""
 
@@ -47,6 +50,12 @@ class Office:
         await self.shop.admin.alter_configs("group", {group: {"share.assignment.interval.ms": 0, **own}})
         replicas = len(self.cluster.brokers)
         await self.shop.admin.create_queue(QUEUE, partitions=partitions, replication_factor=replicas, group=group)
+
+    async def create_plain(self):
+        """A topic, and a group without a dead-letter topic."""
+        settings = {"share.assignment.interval.ms": 0, "share.auto.offset.reset": "earliest"}
+        await self.shop.admin.alter_configs("group", {QUEUE: settings})
+        await self.shop.admin.create_topics({QUEUE: 1})
 
     async def send(self, *kinds):
         receipts = []
@@ -83,7 +92,12 @@ class Office:
                 ShareConsumer(client, group=group, topics=QUEUE, max_processing_time=20, fetch_max_wait=5) as queue,
             ):
                 self.workers[queue] = kill
-                await queue.run(partial(self._handle, kill), **how)
+                try:
+                    await queue.run(partial(self._handle, kill), **how)
+                except self.restarts_after:
+                    self.stops += 1
+                    del self.workers[queue]
+                    is_dead.set()
 
     async def _handle(self, kill, record):
         self.attempts[record.key].append((trio.current_time(), record))
@@ -109,7 +123,8 @@ class Office:
         await until(self.cluster.is_ready, 60, "the cluster is not ready")
 
     async def letters(self):
-        return await self.shop.read(LETTERS)
+        exists = any(topic.name == LETTERS for topic in await self.shop.admin.list_topics())
+        return await self.shop.read(LETTERS) if exists else []
 
     async def finish(self, seconds):
         """Wait until the group has finished all jobs, and check the promises. Returns the dead letters."""
@@ -196,7 +211,7 @@ async def job_that_kills_its_workers(office):
     office.seconds = rng.choice([0.01, 1.0])
     await office.create(partitions=rng.randint(1, 2))
     await office.send(*kinds)
-    office.hire(rng.choice([1, 2, 6]), concurrency=rng.choice([1, 8]), retry=rng.choice([None, Retry()]))
+    office.hire(rng.choice([1, 2, 6]), concurrency=rng.choice([1, 8]))
     if (count := len(await office.finish(200))) != 1:
         raise Violation(f"{count} jobs are dead letters, and not only the killer")
 
@@ -212,7 +227,7 @@ def run_jobs_seed(seed):
 async def ten_minutes_without_the_database(office):
     await office.create()
     await office.send(SOUND, SOUND, BAD)
-    office.hire(retry=Retry())
+    office.hire()
     await office.take_database_away(600)
     [letter] = await office.finish(330)
     if {record.delivery_count for tried in office.attempts.values() for _, record in tried} != {1}:
@@ -241,7 +256,7 @@ async def lost_locks_during_a_pause(office):
 async def killer_among_waiting_jobs(office):
     await office.create()
     await office.send(SOUND, KILLER)
-    office.hire(concurrency=4, retry=Retry())
+    office.hire(concurrency=4)
     await office.take_database_away(60)
     await office.finish(60)
 
@@ -286,6 +301,34 @@ async def waiting_topic_that_refuses(office):
     office.hire(retry=Retry(duration=3600, backoff=901, max_backoff=901))
     await office.take_database_away(20)
     await office.finish(920)
+
+
+async def plain_group(office):
+    await office.create_plain()
+    await office.send(SOUND, BAD)
+    office.hire()
+    await office.take_database_away(25)
+    await office.finish(920)
+
+
+async def plain_group_with_a_killer(office):
+    await office.create_plain()
+    await office.send(SOUND, KILLER)
+    office.hire()
+    await office.finish(200)
+
+
+async def group_that_cannot_get_a_dead_letter_topic(office):
+    """A supervisor restarts the worker, through an outage that outlasts the policy many times."""
+    await office.create_plain()
+    await office.send(SOUND, SOUND, SOUND)
+    office.restarts_after = ConnectionError
+    refusal = BrokerError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, LETTERS)
+    with mock.patch("barnabas.client.queues.handover.add_dead_letter_topic", side_effect=refusal):
+        office.hire(concurrency=2, retry=Retry(duration=5))
+        await office.take_database_away(200)
+        await office.finish(60)
+    assert office.stops
 
 
 async def dead_letter_topic_that_refuses(office):

@@ -22,8 +22,8 @@ def _only_running(schedule):
     return {job.topic_partition: job.offset for job in sorted(schedule.running, key=lambda job: -job.offset)}
 
 
-def _one_more(schedule, concurrency, original=Schedule.__init__, **others):
-    original(schedule, concurrency + 1, **others)
+def _one_more(schedule, concurrency, original=Schedule.__init__):
+    original(schedule, concurrency + 1)
 
 
 def _none_in_a_drain(schedule, original=Schedule.start):

@@ -28,6 +28,9 @@ def test_a_job_that_kills_its_workers_takes_no_other_with_it(seed):
         jobs.retries_for_hours,
         jobs.waiting_topic_that_refuses,
         jobs.dead_letter_topic_that_refuses,
+        jobs.plain_group,
+        jobs.plain_group_with_a_killer,
+        jobs.group_that_cannot_get_a_dead_letter_topic,
     ],
 )
 def test_script(story):
@@ -101,7 +104,7 @@ def test_bad_jobs_on_their_last_delivery_do_not_take_turns_for_hours():
         await office.send(*[BAD] * 4)
         async with ShareConsumer(office.shop.client, group=QUEUE, topics=QUEUE) as queue:
             await take(queue, 4)
-        office.hire(retry=Retry())
+        office.hire()
         await office.finish(2 * 900 + 60)
 
     run(story)

@@ -58,7 +58,7 @@ async def check_failed_records_go_to_the_topic_as_they_were(bootstrap):
 
     async with Consumer(bootstrap, group=topic, key_deserializer=int, value_deserializer=json.loads) as consumer:
         await consumer.assign({(topic, 0): "earliest"}, stop_at_end=True)
-        await consumer.handle(handler, DeadLetters(dead, backoff=0.01, not_retried=LookupError))
+        await consumer.handle(handler, DeadLetters(dead, attempts=3, backoff=0.01, not_retried=LookupError))
     assert calls == {0: 1, 1: 3, 2: 3, 4: 1, 5: 1}
     assert await _committed(bootstrap, topic) == 7
 

@@ -167,9 +167,9 @@ async def check_handlers_run_at_the_same_time(bootstrap):
         await full.wait()
         await anyio.lowlevel.checkpoint()
         running.discard(record.offset)
-        if (record.offset, record.delivery_count) == (5, 1):
+        if (record.offset, record.attempt) == (5, 1):
             raise ValueError("the first attempt fails")
-        done[record.offset] = record.delivery_count
+        done[record.offset] = record.attempt
         if len(done) == 12:
             queue.stop()
 

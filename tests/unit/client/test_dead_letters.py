@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from barnabas.client import ConfigurationError, ConsumerRecord, DeadLetters
+from barnabas.client import ConfigurationError, ConsumerRecord, DeadLetters, Retry
 from barnabas.client.dead_letters.headers import failure_headers, name_of, read_failure
 from barnabas.client.dead_letters.policy import Attempts, retry_of
 from barnabas.client.dead_letters.retry import is_fatal
@@ -19,9 +19,19 @@ def test_pauses_double_up_to_the_longest():
     assert attempts.failed(PLACE, 8, OSError(), 0) == 1
 
 
+def test_what_is_not_given_is_the_default_of_retry():
+    assert retry_of(DeadLetters("d")) == Retry()
+    assert retry_of(DeadLetters("d", backoff=45)) == Retry(backoff=45, max_backoff=45)
+
+
+def test_attempts_are_not_cut_short_by_a_duration():
+    attempts = Attempts(retry_of(DeadLetters("d", attempts=3)))
+    assert [attempts.failed(PLACE, 0, OSError(), hour * 3600) for hour in range(3)] == [0.5, 1, None]
+
+
 def test_very_many_attempts_do_not_overflow():
     attempts = Attempts(retry_of(DeadLetters("d", attempts=5000)))
-    assert [attempts.failed(PLACE, 0, OSError(), 0) for _ in range(2000)][-1] == 60
+    assert [attempts.failed(PLACE, 0, OSError(), 0) for _ in range(2000)][-1] == 30
 
 
 def test_errors_count_inside_exception_groups():
@@ -37,7 +47,7 @@ def test_errors_count_inside_exception_groups():
         ({"topic": ""}, "needs a name"),
         ({"attempts": 0}, "attempts must be at least 1"),
         ({"backoff": -1}, "backoff must be at least 0"),
-        ({"backoff": 120}, "max_backoff"),
+        ({"backoff": 120, "max_backoff": 60}, "max_backoff"),
         ({"fatal": "OSError"}, "fatal must be a subclass of Exception"),
         ({"not_retried": [KeyboardInterrupt]}, "each of not_retried must be a subclass of Exception"),
     ],

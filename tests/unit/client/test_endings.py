@@ -8,7 +8,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from barnabas.client import ConfigurationError, Consumer, DeadLetters, Producer, RecordsDropped, TimedOut
+from barnabas.client import ConfigurationError, Consumer, DeadLetters, Producer, RecordsDropped, Retry, TimedOut
 from barnabas.client.cluster import Cluster
 from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster
@@ -104,7 +104,7 @@ async def test_run_raises_a_handlers_error_and_goes_on_at_the_first_unfinished_r
 
     async with member(cluster) as consumer:
         with pytest.raises(KeyError):
-            await consumer.run(handler, concurrency=6)
+            await consumer.run(handler, concurrency=6, retry=Retry(attempts=1))
         assert (await anext(consumer)).offset == 1
 
 

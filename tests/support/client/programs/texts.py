@@ -19,7 +19,7 @@ CALLS = [
     for call in ("anext(consumer)", "consumer.read(3, 0.05)", "consumer.next_batch()", "consumer.read_columns(2, 0.05)")
 ]
 HANDLE = "await consumer.handle(partial(handle, producer), DeadLetters(target, fatal=Exception))"
-RUN = "await consumer.run(partial(handle, producer), concurrency=3)"
+RUN = "await consumer.run(partial(handle, producer), concurrency=3, retry=Retry(attempts=1))"
 OTHER_CALLS = (
     "await consumer.commit()",
     "await consumer.commit()",

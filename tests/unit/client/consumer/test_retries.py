@@ -1,4 +1,4 @@
-"""`Consumer.run` with a retry policy, through outages of the handler's database."""
+"""`Consumer.run` and `Consumer.handle`, through outages of the handler's database."""
 
 from __future__ import annotations
 
@@ -33,22 +33,51 @@ async def fill(cluster, partition, keys):
         await producer.send_columns("t", [b"v"] * len(keys), keys=keys, partition=partition)
 
 
-async def test_the_default_outlasts_ten_minutes_as_a_healthy_member(cluster, autojump_clock):
+@pytest.mark.parametrize(("method", "arguments"), [("run", ()), ("run", ("dead",)), ("handle", ("dead",))])
+async def test_the_default_outlasts_an_outage_as_a_healthy_member(cluster, method, arguments, autojump_clock):
     await fill(cluster, 0, [None] * 5)
-    back_at, done, losses = trio.current_time() + 600, [], []
+    back_at, done, losses, problems = trio.current_time() + 850, [], [], []
 
     async def handle(record):
-        assert consumer.health()
         if trio.current_time() < back_at:
             raise ConnectionError
         done.append(record.offset)
         if len(done) == 5:
             consumer.drain()
 
-    async with Consumer(cluster, **MEMBER, fetch_max_wait=20, on_lost=losses.append) as consumer:
-        with trio.fail_after(700):
-            await consumer.run(handle, retry=Retry(fatal=AssertionError))
-        assert (done, losses) == ([0, 1, 2, 3, 4], [])
+    async def probe():
+        while len(done) < 5:
+            problems.extend(consumer.health().problems)
+            await trio.sleep(7)
+
+    settings = MEMBER | {"max_poll_interval": 20.0, "fetch_max_wait": 20, "on_lost": losses.append}
+    async with Consumer(cluster, **settings) as consumer:
+        with trio.fail_after(950):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(probe)
+                await getattr(consumer, method)(handle, *arguments)
+        assert (done, losses, problems) == ([0, 1, 2, 3, 4], [], [])
+
+
+async def test_a_record_that_is_read_again_after_its_success_gets_the_whole_duration(cluster, autojump_clock):
+    await fill(cluster, 0, [None])
+    calls = []
+
+    async def handle(record):
+        calls.append(record.offset)
+        if len(calls) % 2:
+            raise ConnectionError
+        if len(calls) == 2:
+            await trio.sleep(1000)
+            consumer.seek("t", 0, 0)
+        else:
+            consumer.drain()
+
+    async with Consumer(cluster, fetch_max_wait=20) as consumer:
+        await consumer.assign({("t", 0): 0})
+        with trio.fail_after(1100):
+            await consumer.handle(handle, "dead")
+    assert calls == [0] * 4
 
 
 @pytest.mark.parametrize(("concurrency", "before"), [(1, []), (2, [2, 3])])
@@ -65,7 +94,7 @@ async def test_a_waiting_record_holds_its_lane_and_no_handler(cluster, concurren
 
     async with Consumer(cluster) as consumer:
         await consumer.assign(BOTH, stop_at_end=True)
-        await consumer.run(handle, retry=Retry(), concurrency=concurrency)
+        await consumer.run(handle, concurrency=concurrency)
     assert sorted(early) == [*((0, at) for at in before), (1, 0), (1, 1), (1, 2)]
     assert sorted(late) == [(0, at) for at in range(6) if at not in before]
     assert late.index((0, 0)) < late.index((0, 1))
@@ -85,7 +114,7 @@ async def test_a_backlog_behind_a_failure_is_not_read_and_stops_no_other_partiti
 
     async with Consumer(cluster) as consumer, trio.open_nursery() as nursery:
         await consumer.assign(BOTH)
-        nursery.start_soon(lambda: consumer.run(handle, retry=Retry(), concurrency=concurrency))
+        nursery.start_soon(lambda: consumer.run(handle, concurrency=concurrency))
         await trio.sleep(10)
         await fill(cluster, 1, [b"a"] * 50)
         await trio.sleep(10)
@@ -118,18 +147,24 @@ async def fail(record):
     raise ConnectionError("no database")
 
 
-async def test_giving_up_is_logged_and_counted_and_keeps_the_exception(cluster, caplog, autojump_clock):
+@pytest.mark.parametrize("method", ["run", "handle"])
+async def test_giving_up_is_logged_and_counted_and_keeps_the_exception(cluster, method, caplog, autojump_clock):
     await fill(cluster, 0, [b"a"])
     began = trio.current_time()
     async with Consumer(cluster, fetch_max_wait=20) as consumer:
         await consumer.assign({("t", 0): 0}, stop_at_end=True)
-        await consumer.run(fail, "dead", retry=Retry())
+        await getattr(consumer, method)(fail, "dead")
         assert (round(trio.current_time() - began, -1), consumer.statistics().records_given_up) == (900, 1)
         await consumer.assign({("dead", 0): 0})
         failure = read_failure((await anext(consumer)).headers)
     assert (failure.cause, failure.message) == ("ConnectionError", "no database")
     warnings = [each.getMessage() for each in caplog.records if each.levelno == logging.WARNING]
-    assert [each.partition("; ")[2] for each in warnings] == ["trying again in 0.5 s", "it is now in dead"]
+    assert [each.partition("; ")[2].splitlines()[0] for each in warnings] == [
+        "trying again in 0.5 s",
+        "it is now in dead",
+    ]
+    assert warnings[0].endswith(", in fail")
+    assert "no database" not in caplog.text
 
 
 async def test_without_a_topic_the_last_error_is_raised_and_the_record_stays(cluster, autojump_clock):
@@ -139,16 +174,6 @@ async def test_without_a_topic_the_last_error_is_raised_and_the_record_stays(clu
         with pytest.raises(ConnectionError):
             await consumer.run(fail, retry=Retry(duration=5))
         assert (await anext(consumer)).offset == 0
-
-
-@pytest.mark.parametrize(("policy", "count"), [("dead", 1), (DeadLetters("dead", not_retried=OSError), 0)])
-@pytest.mark.parametrize("method", ["run", "handle"])
-async def test_giving_up_within_seconds_warns_once(cluster, caplog, method, policy, count, autojump_clock):
-    await fill(cluster, 0, [b"a", b"b"])
-    async with Consumer(cluster) as consumer:
-        await consumer.assign({("t", 0): 0}, stop_at_end=True)
-        await getattr(consumer, method)(fail, policy)
-    assert caplog.text.count("retry=Retry()") == count
 
 
 async def test_two_policies_are_refused(cluster):

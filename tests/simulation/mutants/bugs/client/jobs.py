@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from typing import Final
 
@@ -21,10 +22,8 @@ def _release_instead(jobs, job, _pause, now):
 
 
 async def _hide_the_failure(original, handover, *arguments):
-    try:
-        return await original(handover, *arguments)
-    except ClientError:
-        return stories.LETTERS
+    with suppress(ClientError):
+        await original(handover, *arguments)
 
 
 def _forget_last_deliveries(original, jobs, *arguments):
@@ -96,6 +95,17 @@ MUTANTS: Final = (
         "a job is acknowledged without its delayed copy",
         wrapped(Handover, "resend", _hide_the_failure),
         stories.waiting_topic_that_refuses,
+    ),
+    _bug(
+        "a group gets no dead-letter topic before crashes use up a job's deliveries",
+        Patch(Jobs, "has_few_deliveries_left", nothing),
+        stories.plain_group_with_a_killer,
+        promise="is no dead letter",
+    ),
+    _bug(
+        "a worker without a dead-letter topic stops until a job's deliveries are used up",
+        Patch(Jobs, "can_afford_a_stop", True),
+        stories.group_that_cannot_get_a_dead_letter_topic,
     ),
     _bug(
         "a long pause keeps the job locked",
