@@ -107,6 +107,10 @@ class Checks:
 
         return check
 
+    def _refuse_unknown(self, value: Mapping[Any, Any], names: frozenset[str]) -> None:
+        if unknown := [key for key in value.keys() - names if not self._is_padded or value[key] is not None]:
+            raise Misfit("the schema has no such field").inside(min(map(str, unknown)))
+
     def _record(self, type: AvroType) -> Check:
         fields: list[tuple[str, Check, bool, Any]] = []
         names = frozenset(each.name for each in type.fields) | (set() if self._is_exact else {_BRANCH_KEY})
@@ -114,10 +118,8 @@ class Checks:
         def check(value: Any) -> Any:
             if value.__class__ is not dict and not isinstance(value, Mapping):
                 raise not_valid(value, type.name)
-            if not names.issuperset(value) and (
-                unknown := [key for key in value.keys() - names if not self._is_padded or value[key] is not None]
-            ):
-                raise Misfit("the schema has no such field").inside(min(map(str, unknown)))
+            if not names.issuperset(value):
+                self._refuse_unknown(value, names)
             found = {}
             for name, of_field, has_default, fitting in fields:
                 try:
