@@ -260,7 +260,7 @@ class Cleaning:
         async with (
             world.client(number, name) as client,
             Consumer(
-                client, auto_offset_reset="earliest", request_timeout=10.0, fetch_max_wait=world.load.fetch_wait
+                client, isolation_level="read_uncommitted", request_timeout=10.0, fetch_max_wait=world.load.fetch_wait
             ) as consumer,
         ):
             await consumer.assign({place: offset + 1 for place, offset in last.items()})

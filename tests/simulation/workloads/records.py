@@ -143,7 +143,13 @@ async def _read_on(world: Workload, number: int, name: str, starts: dict[Place, 
     losses = world.history.losses
     async with (
         world.client(number, name) as client,
-        Consumer(client, request_timeout=10.0, fetch_max_wait=world.load.fetch_wait) as consumer,
+        Consumer(
+            client,
+            isolation_level="read_uncommitted",
+            auto_offset_reset="latest",
+            request_timeout=10.0,
+            fetch_max_wait=world.load.fetch_wait,
+        ) as consumer,
     ):
         await consumer.assign({**starts})
         try:
@@ -243,6 +249,6 @@ def _take(world: Workload, name: str, place: Place, position: int, answer: Fetch
 
 async def read_all(client: ClientCluster, place: Place, fetch_wait: float = 0.5) -> list[tuple[int, str]]:
     """The offsets and values of all records that are there; seconds that a broker may wait for more."""
-    async with Consumer(client, fetch_max_wait=fetch_wait) as consumer:
+    async with Consumer(client, isolation_level="read_uncommitted", fetch_max_wait=fetch_wait) as consumer:
         await consumer.assign({place: 0}, stop_at_end=True)
         return [(record.offset, bytes(record.value or b"").decode()) async for record in consumer]

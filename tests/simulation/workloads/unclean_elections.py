@@ -271,7 +271,11 @@ class Unclean:
         async with (
             world.client(number, name) as client,
             Consumer(
-                client, auto_offset_reset="none", request_timeout=10.0, fetch_max_wait=world.load.fetch_wait
+                client,
+                isolation_level="read_uncommitted",
+                auto_offset_reset="none",
+                request_timeout=10.0,
+                fetch_max_wait=world.load.fetch_wait,
             ) as consumer,
         ):
             losses = world.history.losses

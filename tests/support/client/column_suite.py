@@ -74,10 +74,10 @@ async def check_columns_are_processed_exactly_once(bootstrap):
                 await consumer.rewind()
         assert await consumer.read_columns(max_wait=0.05) is None
     with anyio.fail_after(30):  # the last markers may be under way
-        while len(rows := await read_rows(bootstrap, target, isolation_level="read_committed")) < 40:
+        while len(rows := await read_rows(bootstrap, target)) < 40:
             await anyio.lowlevel.checkpoint()
     assert sorted(int(row[2]) for row in rows.values()) == list(range(40))
-    assert len(await read_rows(bootstrap, target)) > 40
+    assert len(await read_rows(bootstrap, target, isolation_level="read_uncommitted")) > 40
 
 
 async def check_columns_of_a_batch_that_is_too_large_keep_their_offsets(bootstrap):

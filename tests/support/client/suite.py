@@ -180,18 +180,15 @@ async def check_committed_offsets_are_where_the_next_begins(bootstrap: str, prot
 
 
 async def check_a_record_in_hand_is_not_committed_by_itself(bootstrap: str) -> None:
-    """A consumer that fails at a record reads it again."""
+    """A consumer that is cancelled at a record reads it again, and no earlier one."""
     topic, group = await new_topic(bootstrap, partitions=1, records=10), unique("g")
 
-    async def fail_at_the_fourth() -> None:
-        with anyio.fail_after(TIMEOUT):
+    with anyio.fail_after(TIMEOUT), anyio.CancelScope() as scope:
+        async with Consumer(bootstrap, group=group, topics=topic) as consumer:
             async for record in consumer:
                 if record.offset == 3:
-                    raise RuntimeError("the user's code fails")
-
-    async with Consumer(bootstrap, group=group, topics=topic) as consumer:
-        with pytest.raises(RuntimeError):
-            await fail_at_the_fourth()
+                    scope.cancel()
+                    await anyio.sleep_forever()
     async with Consumer(bootstrap, group=group, topics=topic) as consumer:
         with anyio.fail_after(TIMEOUT):
             assert (await anext(consumer)).offset == 3

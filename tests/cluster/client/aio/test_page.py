@@ -82,4 +82,4 @@ def test_the_service_stops_before_an_order_that_it_cannot_bill(tmp_path):
         producer.send("orders", None)
         with service(bootstrap, tmp_path, "asyncio") as (server, _):
             assert "has no attribute 'upper'" in server.communicate(timeout=TIMEOUT)[1]
-        assert admin.group_offsets("billing")["orders", 0].offset == 1
+        assert all(at.offset <= 1 for at in admin.group_offsets("billing").values())

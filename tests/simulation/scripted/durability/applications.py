@@ -125,7 +125,10 @@ class Applications:
                 self._position = record.offset + 1
 
         promised = self.promised[self._site.topic(PLAIN).id, 0]
-        async with Consumer(client, auto_offset_reset="none") as consumer, trio.open_nursery() as nursery:
+        async with (
+            Consumer(client, isolation_level="read_uncommitted", auto_offset_reset="none") as consumer,
+            trio.open_nursery() as nursery,
+        ):
             await consumer.assign({(PLAIN, 0): 0})
             nursery.start_soon(read)
             await self.ending.wait()
