@@ -63,7 +63,8 @@ def steer(pipeline: Pipeline, feeding: Future[None]) -> None:
             pipeline.start_workers(20, TICKET_SECONDS)
             print("Started worker.py with --concurrency 20.", flush=True)
         elif word == "replay":
-            print(pipeline.barnabas("dead-letters", "replay", "dlq.events"), end="", flush=True)
+            replayed = pipeline.barnabas("dead-letters", "replay", "dlq.events", "--source", "raw.firewall")
+            print(replayed, end="", flush=True)
         else:
             print(SWITCHES, flush=True)
     feeding.result()

@@ -74,7 +74,7 @@ users:
     password: ${env:RESPONDER_PASSWORD}
     acls:
       - {allow: read, topic: alerts}
-      - {allow: read, group: responders}
+      - {allow: [read, describe-configs], group: responders}
   archive:
     password: ${env:ARCHIVE_PASSWORD}
     acls:
