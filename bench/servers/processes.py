@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import os
 import time
 from pathlib import Path
 
@@ -16,6 +17,16 @@ def cpu_of(pid: int) -> float:
     if _LIBC.clock_getcpuclockid(pid, ctypes.byref(clock)):
         raise ProcessLookupError(f"process {pid} is gone")
     return time.clock_gettime(clock.value)
+
+
+def family_cpu_of(pid: int) -> float:
+    """`cpu_of` the process and all its descendants, including those that have ended."""
+    seconds = 0.0
+    for member in family_of(pid):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the process has just ended
+            of_children = Path(f"/proc/{member}/stat").read_bytes().rpartition(b")")[2].split()[13:15]
+            seconds += cpu_of(member) + sum(map(int, of_children)) / os.sysconf("SC_CLK_TCK")
+    return seconds
 
 
 def compiler_cpu_of(pid: int) -> float:

@@ -1,0 +1,1 @@
+"""Django's tasks beside Celery. `python -m bench.tasks` runs the comparison."""
