@@ -53,7 +53,7 @@ MUTANTS: Final = (
         "a reset moves on from where the user was",
         (wrapped(Position, "go_to", _move_all_cursors),),
         promise="is committed up to .* is to be done",
-        seed=20,
+        seed=30,
         alone=run_cut_logs_seed,
     ),
     _bug(
