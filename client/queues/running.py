@@ -24,6 +24,7 @@ from barnabas.client.queues.jobs import Job, Jobs
 from barnabas.client.queues.leases import ACCEPT, REJECT, RELEASE
 from barnabas.client.queues.resending import delay_for, read_resent, without_resent
 from barnabas.client.queues.taking import Taking
+from barnabas.client.queues.verdicts import FailedWith, Postponed
 
 _log: Final = logging.getLogger("barnabas.client")
 _ALWAYS_FATAL: Final = (ClientClosed, ProducerFenced)
@@ -163,7 +164,11 @@ class Running:
 
     async def failed(self, job: Job, error: Exception) -> None:
         """The handler has raised this error. Raises it if the worker must stop."""
-        now, history, retry = self._taking.now(), job.history, self._retry
+        if isinstance(error, Postponed):
+            self._postpone(job, error.seconds)
+            return
+        error, retry = (error.error, error.retry) if isinstance(error, FailedWith) else (error, self._retry)
+        now, history = self._taking.now(), job.history
         self._jobs.failed(job, now)
         if is_fatal(retry, error, _ALWAYS_FATAL):
             raise error

@@ -1,4 +1,4 @@
-"""What a handler of `ShareConsumer.run` raises if it knows more about a job than the policy does, as Django's worker."""
+"""What a handler of `ShareConsumer.run` raises if it knows more about a job than the policy does."""
 
 from __future__ import annotations
 
