@@ -13,6 +13,25 @@ if not find_spec("django") or not find_spec("django.tasks"):
     raise ModuleNotFoundError(f"barnabas.django needs Django 6: {install_command('django')}", name="django.tasks")
 
 from barnabas.django.backend import TaskBackend
-from barnabas.django.errors import InvalidRecord, InvalidReturnValue, TaskInterrupted, UnknownTask
+from barnabas.django.errors import (
+    GiveUp,
+    InvalidRecord,
+    InvalidReturnValue,
+    TaskCancelled,
+    TaskInterrupted,
+    TimeLimitExceeded,
+    UnknownTask,
+)
+from barnabas.django.options import task_options
 
-__all__ = ["InvalidRecord", "InvalidReturnValue", "TaskBackend", "TaskInterrupted", "UnknownTask"]
+__all__ = [
+    "GiveUp",
+    "InvalidRecord",
+    "InvalidReturnValue",
+    "TaskBackend",
+    "TaskCancelled",
+    "TaskInterrupted",
+    "TimeLimitExceeded",
+    "UnknownTask",
+    "task_options",
+]

@@ -6,7 +6,7 @@ import os
 import threading
 import uuid
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from importlib import import_module
 from typing import Any, Final
 
@@ -14,14 +14,15 @@ from django.apps import apps
 from django.core import checks
 from django.tasks import Task, TaskResult
 from django.tasks.backends.base import BaseTaskBackend
-from django.tasks.exceptions import InvalidTaskBackend, TaskResultDoesNotExist
+from django.tasks.exceptions import InvalidTask, InvalidTaskBackend, TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
 from django.utils import timezone
 from django.utils.json import normalize_json
 
 from barnabas.client import ClientError, ConfigurationError
 from barnabas.client.blocking import Producer
-from barnabas.django.jobs import ID, Job, find_task
+from barnabas.client.delays.records import LONGEST_DELAY
+from barnabas.django.jobs import ID, Job, find_task, for_django
 from barnabas.django.options import Options
 
 _producers: Final[dict[str, Producer]] = {}
@@ -51,19 +52,29 @@ class TaskBackend(BaseTaskBackend):
             return []
         return [checks.Error(f"TASKS[{self.alias!r}] needs 'barnabas.django' in INSTALLED_APPS.", id="barnabas.E001")]
 
+    def validate_task(self, task: Task) -> None:
+        """Django documents a timedelta as `run_after`, but its own check fails on one."""
+        if isinstance(task.run_after, timedelta):
+            task.using(run_after=timezone.now())  # validates the copy
+        else:
+            super().validate_task(task)
+
     def enqueue(self, task: Task, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         """Return when all in-sync replicas have the task. After a ClientError, the task may still run."""
         self.validate_task(task)
         find_task(task.module_path)
         now = datetime.now(UTC)
-        run_after = task.run_after and task.run_after.astimezone(UTC)
+        run_after = task.run_after
+        if run_after is not None:
+            run_after = now + run_after if isinstance(run_after, timedelta) else run_after.astimezone(UTC)
+            if (run_after - now).total_seconds() > LONGEST_DELAY:
+                raise InvalidTask(f"run_after is {for_django(run_after)}, but may be at most a year away")
         arguments = normalize_json(args), normalize_json(kwargs)
         job = Job(uuid.uuid4().hex, task.module_path, task.queue_name, *arguments, now, run_after)
-        row = _results().of(job, self.config.result_ttl)
+        row = _results().rows().create(id=job.id, **_results().first_values(job, self))
         result = row.as_result(self.alias)
-        at = run_after if run_after and run_after > now else None
         try:
-            self._producer().send(self.config.topic(job.queue), row.job.encode(), key=job.id.encode(), at=at)
+            self.send(job)
         except ClientError:
             row.delete()
             raise
@@ -72,9 +83,38 @@ class TaskBackend(BaseTaskBackend):
 
     def get_result(self, result_id: str) -> TaskResult:
         """Raises TaskResultDoesNotExist, also if the result has expired."""
+        return self._row(result_id).as_result(self.alias)
+
+    def cancel(self, result_id: str) -> bool:
+        """Let a task that waits never run, and make its result FAILED with TaskCancelled.
+
+        Returns False if the task is running or has ended. Raises TaskResultDoesNotExist.
+        """
+        return bool(self._row(result_id).cancel(self.config.result_ttl))
+
+    def run_again(self, result_id: str) -> bool:
+        """Enqueue a task that has failed once more, with the same result. Returns False if it has not failed, or was
+        cancelled. Raises TaskResultDoesNotExist and ClientError.
+        """
+        row = self._row(result_id)
+        if not row.reopen(self.config.result_ttl):
+            return False
+        try:
+            self.send(Job.decode(row.job))
+        except ClientError:
+            row.undo_reopen()
+            raise
+        return True
+
+    def send(self, job: Job) -> None:
+        """Write the job to its queue."""
+        at = job.run_after if job.run_after and job.run_after > datetime.now(UTC) else None
+        self._producer().send(self.config.topic(job.queue), job.as_record(), key=job.id.encode(), at=at)
+
+    def _row(self, result_id: str) -> Any:
         if ID.match(str(result_id)):
             for row in _results().rows().filter(id=result_id, expires_at__gt=timezone.now()):
-                return row.as_result(self.alias)
+                return row
         raise TaskResultDoesNotExist(result_id)
 
     def _producer(self) -> Producer:

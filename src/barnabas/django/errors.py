@@ -7,7 +7,7 @@ class InvalidRecord(TaskException):
     """A record of the queue is not a call of a task. It is not retried."""
 
 
-class InvalidReturnValue(TaskException):
+class InvalidReturnValue(TaskException, TypeError):
     """A task has returned something that is not JSON. It is not retried."""
 
 
@@ -16,4 +16,16 @@ class UnknownTask(InvalidTask):
 
 
 class TaskInterrupted(TaskException):
-    """The task raised SystemExit or the like, or its worker could not store how it ended."""
+    """The task raised SystemExit or the like, or its worker died."""
+
+
+class GiveUp(TaskException):
+    """A task raises this to fail without another attempt."""
+
+
+class TimeLimitExceeded(TaskException):
+    """Raised in a task that has used up its `time_limit`. It is not retried."""
+
+
+class TaskCancelled(TaskException):
+    """The error in the result of a task that was cancelled."""

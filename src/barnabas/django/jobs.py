@@ -36,6 +36,11 @@ class Job(msgspec.Struct, frozen=True):
         """Unlike msgspec, `json` keeps every string and float that Django accepts."""
         return json.dumps(msgspec.structs.asdict(self), default=datetime.isoformat)
 
+    def as_record(self) -> bytes:
+        """Escapes would double the size of Chinese. Only a lone surrogate needs one, and Python's is also JSON's."""
+        text = json.dumps(msgspec.structs.asdict(self), default=datetime.isoformat, ensure_ascii=False)
+        return text.encode(errors="backslashreplace")
+
     @staticmethod
     def decode(value: bytes | str | None) -> Job:
         try:

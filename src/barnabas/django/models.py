@@ -1,4 +1,4 @@
-"""The table of results.
+"""The tables of results and of periodic tasks.
 
 A log cannot be read by key, so results live in the project's database, which all its processes already share. The queue
 alone says what must run: a worker makes a row again if it is missing.
@@ -15,10 +15,10 @@ from django.tasks import TaskResult, TaskResultStatus
 from django.tasks.base import DEFAULT_TASK_PRIORITY, TaskError
 from django.utils import timezone
 
+from barnabas.django.errors import TaskCancelled
 from barnabas.django.jobs import Job, find_task, for_django
 
 _MAX_ERRORS: Final = 100
-_ENDS: Final = (TaskResultStatus.SUCCESSFUL, TaskResultStatus.FAILED)
 _Field = Any
 """Django has no types, and an instance has values in place of its fields."""
 
@@ -38,42 +38,55 @@ class StoredResult(models.Model):
     worker_ids: _Field = models.TextField(default="[]")
     errors: _Field = models.TextField(default="[]")
     return_value: _Field = models.TextField(default="null")
+    # The database has these defaults, so that processes of the previous release can still insert rows.
+    backend: _Field = models.CharField(max_length=255, default="", db_default="")
+    is_cancelled: _Field = models.BooleanField(default=False, db_default=False)
+    deaths: _Field = models.IntegerField(default=0, db_default=0)
+    """How many workers have died while they ran the task, since it was enqueued or last given up."""
+    locked_until: _Field = models.DateTimeField(null=True)
+    """By the database's clock. The worker that runs the task keeps moving it."""
+
+    class Meta:
+        verbose_name = "task result"
 
     @classmethod
     def rows(cls) -> Any:
         """All rows, on the primary database. A replica may lag behind."""
         return cls._default_manager.using(router.db_for_write(cls))
 
-    @classmethod
-    def of(cls, job: Job, ttl: timedelta) -> StoredResult:
-        """The job's row, which is created if it is missing."""
-        due = for_django(job.run_after or job.enqueued_at)
-        defaults = {"job": job.encode(), "expires_at": max(due, timezone.now()) + ttl}
-        row: StoredResult = cls.rows().get_or_create(id=job.id, defaults=defaults)[0]
-        return row
+    @staticmethod
+    def first_values(job: Job, backend: Any) -> dict[str, Any]:
+        """Those of a job's new row."""
+        due = max(for_django(job.run_after or job.enqueued_at), timezone.now())
+        return {"job": job.encode(), "backend": backend.alias, "expires_at": due + backend.config.result_ttl}
 
-    def store(self, status: TaskResultStatus, ttl: timedelta) -> bool:
-        """Save all changes, and return whether that was allowed.
-
-        Two workers may have the same task. So nothing replaces a success, and a late error does not undo a failure.
-        """
-        now = timezone.now()
-        self.status, self.expires_at = status, now + ttl
-        self.finished_at = now if status in _ENDS else None
-        values = {field.name: getattr(self, field.name) for field in self._meta.fields if not field.primary_key}
-        final = _ENDS if status == TaskResultStatus.READY else [TaskResultStatus.SUCCESSFUL]
-        if self.rows().filter(id=self.id).exclude(status__in=final).update(**values):
-            return True
-        return bool(self.rows().get_or_create(id=self.id, defaults=values)[1])
-
-    def add_attempt(self, worker_id: str) -> None:
-        self.last_attempted_at = timezone.now()
-        self.started_at = self.started_at or self.last_attempted_at
-        self.worker_ids = json.dumps([*json.loads(self.worker_ids), worker_id])
-
-    def add_error(self, kind: type[BaseException], traceback: str) -> None:
+    def with_error(self, kind: type[BaseException], traceback: str) -> str:
+        """The value of `errors` with one more."""
         error = {"exception_class_path": f"{kind.__module__}.{kind.__qualname__}", "traceback": traceback}
-        self.errors = json.dumps([*json.loads(self.errors), error][-_MAX_ERRORS:])
+        return json.dumps([*json.loads(self.errors), error][-_MAX_ERRORS:])
+
+    def cancel(self, ttl: timedelta) -> bool:
+        """The row must outlast the task's record, which may be delayed."""
+        now = timezone.now()
+        changed = self._if(TaskResultStatus.READY).update(
+            status=TaskResultStatus.FAILED,
+            is_cancelled=True,
+            errors=self.with_error(TaskCancelled, "the task was cancelled"),
+            finished_at=now,
+            expires_at=max(self.expires_at, now + ttl),
+        )
+        return bool(changed or self.is_cancelled)
+
+    def reopen(self, ttl: timedelta) -> bool:
+        """Make a FAILED result READY."""
+        failed = self._if(TaskResultStatus.FAILED).filter(is_cancelled=False)
+        return bool(failed.update(status=TaskResultStatus.READY, finished_at=None, expires_at=timezone.now() + ttl))
+
+    def undo_reopen(self) -> None:
+        self._if(TaskResultStatus.READY).update(status=TaskResultStatus.FAILED, finished_at=self.finished_at)
+
+    def _if(self, status: TaskResultStatus) -> Any:
+        return self.rows().filter(id=self.id, status=status)
 
     def as_result(self, backend: str) -> TaskResult:
         """Raises UnknownTask."""
@@ -98,3 +111,12 @@ class StoredResult(models.Model):
         )
         object.__setattr__(result, "_return_value", json.loads(self.return_value))  # backends have no other way
         return result
+
+
+class StoredSchedule(models.Model):
+    """How far a periodic task has come. The worker that has locked the row enqueues the task for `due`."""
+
+    key: _Field = models.CharField(primary_key=True, max_length=32)
+    due: _Field = models.BigIntegerField()
+    """In seconds since 1970. Without USE_TZ, a datetime would be ambiguous when daylight saving ends."""
+    locked_until: _Field = models.DateTimeField(null=True)

@@ -100,6 +100,10 @@ class TestWithOneWorker:
             ("refuse", [], ["PermissionError"]),
             ("return_a_set", [], ["InvalidReturnValue"]),
             ("leave", [], ["TaskInterrupted"] * 3),
+            ("fail_twice", [], ["ConnectionError"] * 2),
+            ("give_up", [], ["GiveUp"]),
+            ("spin", [], ["TimeLimitExceeded"]),
+            ("sleep_async", [], ["TimeLimitExceeded"]),
         ],
     )
     def test_a_bad_task_fails_and_is_a_dead_letter(self, shop, broker, name, args, errors):
@@ -150,6 +154,71 @@ class TestWithOneWorker:
         result = shop.finished(task.enqueue("later"))
         assert result.started_at >= task.run_after
         assert task.get_result(result.id).task == task
+
+    def test_run_after_takes_a_timedelta(self, shop):
+        result = shop.finished(shop.tasks.echo.using(run_after=timedelta(seconds=1)).enqueue("in a second"))
+        assert result.started_at >= result.enqueued_at + timedelta(seconds=1)
+
+    def test_a_long_chinese_text_fits(self, shop):
+        assert shop.finished(shop.tasks.count_notes.enqueue("中" * 200_000)).status == "SUCCESSFUL"
+
+    def test_a_task_inherits_no_language_and_no_time_zone(self, shop):
+        for result in [shop.tasks.speak.enqueue("de", "Europe/Berlin") for _ in range(4)]:
+            assert shop.finished(result).return_value == ["de", "Europe/Berlin"]
+        for result in [shop.tasks.speak.enqueue() for _ in range(4)]:
+            assert shop.finished(result).return_value == ["en-us", "Asia/Tokyo"]
+
+    def test_a_task_may_use_a_pool_of_processes(self, shop):
+        assert shop.finished(shop.tasks.use_a_pool.enqueue()).return_value is True
+
+    def test_a_cancelled_task_never_runs(self, shop, broker):
+        from django.tasks import default_task_backend as backend
+
+        result = shop.tasks.echo.using(run_after=timedelta(days=30)).enqueue("cancelled")
+        assert [backend.cancel(result.id), backend.cancel(result.id)] == [True, True]
+        assert not backend.run_again(result.id)
+        [(value, days)] = shop.sql(
+            f"SELECT job, expires_at - now() FROM barnabas_storedresult WHERE id = '{result.id}'"
+        )
+        assert days > timedelta(days=30)
+        with Producer(broker.bootstrap) as producer:  # as if its time had come
+            producer.send("tasks.default", value.encode())
+        broker.wait_for_group("tasks.default", timeout=SECONDS)
+        result.refresh()
+        assert (result.status, result.attempts, shop.notes("'cancelled'")) == ("FAILED", 0, [])
+        assert [error.exception_class.__name__ for error in result.errors] == ["TaskCancelled"]
+
+    def test_a_task_that_has_begun_is_not_cancelled(self, shop, tmp_path):
+        from django.tasks import default_task_backend as backend
+
+        result = shop.tasks.wait_for.enqueue(str(gate := tmp_path / "gate"))
+        eventually(lambda: shop.notes(f"waiting for {gate}"))
+        assert not backend.cancel(result.id)
+        gate.touch()
+        assert (shop.finished(result).status, backend.cancel(result.id)) == ("SUCCESSFUL", False)
+
+    def test_the_admin_shows_a_traceback_and_runs_a_failed_task_again(self, shop):
+        from django.contrib.auth.models import Permission, User
+        from django.test import Client
+
+        failed, done = shop.finished(shop.tasks.fail_twice.enqueue()), shop.finished(shop.tasks.echo.enqueue("\ud800"))
+        user, browser, url = (
+            User.objects.create(username="ada", is_staff=True),
+            Client(),
+            "/admin/barnabas/storedresult/",
+        )
+        again = {"action": "run_again", "_selected_action": [failed.id, done.id]}
+        browser.force_login(user)
+        assert browser.get(url).status_code == 403
+        user.user_permissions.add(Permission.objects.get(codename="view_storedresult"))
+        assert failed.id in browser.get(url, {"q": "fail_twice", "status": "FAILED"}).text
+        assert "ConnectionError: &lt;b&gt;down&lt;/b&gt;" in browser.get(f"{url}{failed.id}/change/").text
+        assert browser.get(f"{url}{done.id}/change/").status_code == 200
+        browser.post(url, again)
+        assert shop.finished(failed).attempts == 2
+        user.user_permissions.add(Permission.objects.get(codename="change_storedresult"))
+        assert "Tasks that will run again: 1." in browser.post(url, again, follow=True).text
+        assert (shop.finished(failed).attempts, shop.finished(done).attempts) == (4, 1)
 
     def test_only_a_committed_transaction_enqueues(self, shop):
         from django.db import transaction
@@ -215,6 +284,8 @@ class TestWithOneWorker:
             shop.tasks.echo.using(priority=1)
         with pytest.raises(InvalidTask, match="_renamed is not a task"):
             shop.tasks.renamed.enqueue()
+        with pytest.raises(InvalidTask, match="a year"):
+            shop.tasks.echo.using(run_after=timedelta(days=730)).enqueue("")
         with pytest.raises(TypeError, match="Unsupported type"):
             shop.tasks.echo.enqueue({1})
         with pytest.raises(ClientError):
@@ -228,6 +299,17 @@ class TestWithOneWorker:
             ({"bootstrap": "127.0.0.1:1", "sasl_user": "a"}, "did you mean 'sasl_username'"),
             ({"bootstrap": "127.0.0.1:1", "retry": 3}, "retry"),
             ({"bootstrap": "127.0.0.1:1", "result_ttl": "a day"}, "result_ttl"),
+            *(
+                ({"bootstrap": "127.0.0.1:1", "periodic": {"report": {"task": "a.b"} | entry}}, f"'report'.*{message}")
+                for entry, message in [
+                    ({}, "either 'every' or 'cron'"),
+                    ({"every": 0.5}, "whole seconds"),
+                    ({"cron": "0 25 * * *"}, "hour"),
+                    ({"cron": "0 3 * * *", "zone": "Berlin"}, "time zone"),
+                    ({"crontab": "0 3 * * *"}, "crontab"),
+                    ({"every": 5, "args": [{1}]}, "JSON"),
+                ]
+            ),
         ],
     )
     def test_invalid_options_are_named(self, shop, options, message):

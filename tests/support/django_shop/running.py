@@ -23,7 +23,7 @@ class Shop:
     def __init__(self, database):
         self.tasks = importlib.import_module(f"{_PACKAGE}.tasks")
         self.workers = []
-        self._database = database
+        self.sql = database.sql
 
     def start_worker(self, *arguments, **environment):
         command = [sys.executable, "-m", "django", "task_worker", *arguments]
@@ -32,11 +32,11 @@ class Shop:
 
     def notes(self, text):
         """The time and the process of each note with this text."""
-        return self._database.sql("SELECT time, pid FROM django_shop_note WHERE text = %s ORDER BY id", [text])
+        return self.sql("SELECT time, pid FROM django_shop_note WHERE text = %s ORDER BY id", [text])
 
     def signals(self, result):
         query = "SELECT text FROM django_shop_note WHERE starts_with(text, %s) ORDER BY id"
-        return [text.removeprefix(f"{result.id} ") for (text,) in self._database.sql(query, [result.id])]
+        return [text.removeprefix(f"{result.id} ") for (text,) in self.sql(query, [result.id])]
 
     def finished(self, result):
         eventually(lambda: result.refresh() or result.is_finished, f"{result.task.name} has finished", pause=0.05)

@@ -1,5 +1,7 @@
 """Sound and bad tasks."""
 
+import asyncio
+import multiprocessing
 import os
 import signal
 import sys
@@ -9,7 +11,10 @@ from pathlib import Path
 from django.dispatch import receiver
 from django.tasks import task
 from django.tasks.signals import task_finished, task_started
+from django.utils import timezone, translation
 
+from barnabas.client import Retry
+from barnabas.django import GiveUp, TimeLimitExceeded, task_options
 from tests.support.django_shop.models import Note
 from tests.support.waiting import eventually
 
@@ -72,6 +77,78 @@ def leave():
 @task
 def crash():
     os.kill(os.getpid(), signal.SIGKILL)
+
+
+@task(queue_name="mails")
+def outlast_crashes(path):
+    """It runs whenever `crash` does."""
+    note("outlasting")
+    eventually(Path(path).exists)
+
+
+@task
+def crash_beside_another():
+    """Twice it takes the other task along. The third time, each runs alone."""
+    note("crashing")
+    count = Note.objects.filter(text="crashing").count()
+    eventually(lambda: count > 2 or Note.objects.filter(text="outlasting").count() >= count, pause=0.05)
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+@task_options(retry=Retry(attempts=2, backoff=0.01))
+@task
+def fail_twice():
+    raise ConnectionError("<b>down</b>")
+
+
+@task
+def give_up():
+    raise GiveUp("no such customer")
+
+
+@task
+@task_options(time_limit=0.1)
+def spin():
+    try:
+        while True:
+            time.sleep(0.01)
+    except TimeLimitExceeded:
+        note("told")
+        raise
+
+
+@task
+@task_options(time_limit=0.1)
+async def sleep_async():
+    await asyncio.Event().wait()
+
+
+@task
+@task_options(time_limit=0.1)
+def hang():
+    note("hanging")
+    time.sleep(3600)
+
+
+@task
+def speak(language=None, zone=None):
+    if language:
+        translation.activate(language)
+        timezone.activate(zone)
+    return [translation.get_language(), timezone.get_current_timezone_name()]
+
+
+@task
+def use_a_pool():
+    with multiprocessing.get_context("fork").Pool(1) as pool:
+        pool.apply(abs, [-1])
+        pool.apply_async(time.sleep, [3600])
+        return pool._pool[0].pid > 0
+
+
+@task
+def process_id():
+    return os.getpid()
 
 
 def _renamed():

@@ -1,0 +1,129 @@
+"""Calls tasks, and holds them to their time limits.
+
+A task is told by an exception in its thread, which Python raises between two statements. One that does not end then, or
+that waits in C code, can only be ended with its process.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import json
+import signal
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from inspect import iscoroutinefunction
+from math import ceil, inf
+from typing import Any, Final
+
+from asgiref.sync import async_to_sync
+from django.tasks import TaskContext, TaskResult
+from django.utils.json import normalize_json
+
+from barnabas import system
+from barnabas.django.errors import InvalidReturnValue, TaskInterrupted, TimeLimitExceeded
+from barnabas.django.models import StoredResult
+
+GRACE: Final = 10.0
+"""Seconds that a task has for ending, after it was told."""
+_LONGEST_ALARM: Final = 1 << 30
+
+
+@dataclass(eq=False)
+class Call:
+    row: StoredResult
+    deadline: float = inf
+    thread: int = field(default_factory=threading.get_ident)
+    must_be_told: bool = False
+
+
+class Calls:
+    """The attempts that have locked their rows."""
+
+    def __init__(self) -> None:
+        self._lock: Final = threading.Lock()
+        self._calls: Final[set[Call]] = set()
+        self._has_alarm = False
+
+    @property
+    def all(self) -> list[Call]:
+        with self._lock:
+            return list(self._calls)
+
+    @contextmanager
+    def of(self, row: StoredResult) -> Iterator[Call]:
+        with self._lock:
+            self._calls.add(call := Call(row))
+        try:
+            yield call
+        finally:
+            with self._lock:
+                self._calls.remove(call)
+                self._set_alarm()
+
+    def run(self, call: Call, result: TaskResult, time_limit: float) -> str:
+        """Returns the task's value as JSON."""
+        task = result.task
+        args = [TaskContext(task_result=result), *result.args] if task.takes_context else result.args
+        is_async = iscoroutinefunction(task.func)
+        try:
+            try:
+                with self._lock:
+                    call.deadline, call.must_be_told = time.monotonic() + time_limit, not is_async
+                    self._set_alarm()
+                if is_async and time_limit < inf:
+                    value = async_to_sync(_within)(time_limit, task.func, args, result.kwargs)
+                else:
+                    value = task.call(*args, **result.kwargs)
+            finally:
+                with self._lock:
+                    if time_limit < inf:
+                        _raise_in(call.thread, None)
+                    call.deadline, call.must_be_told = inf, False
+                    self._set_alarm()
+        except Exception:
+            raise
+        except BaseException as error:  # it would end the worker, and then each other one
+            raise TaskInterrupted(f"the task raised {error!r}") from error
+        try:
+            return json.dumps(normalize_json(value))
+        except (TypeError, ValueError, RecursionError) as error:
+            raise InvalidReturnValue(f"{task.module_path} has run, but its value is not JSON: {error}") from error
+
+    def enforce_limits(self) -> list[Call]:
+        """Tell the tasks whose time is up. Returns those that have not ended in time after that."""
+        now = time.monotonic()
+        with self._lock:
+            for call in self._calls:
+                if call.must_be_told and now >= call.deadline:
+                    call.must_be_told, call.deadline = False, now
+                    _raise_in(call.thread, TimeLimitExceeded)
+            self._set_alarm()
+            return [call for call in self._calls if now >= call.deadline + GRACE]
+
+    def _set_alarm(self) -> None:
+        """A task that holds the GIL, as a regular expression can, keeps all Python from running. SIGALRM needs none."""
+        deadline = min((call.deadline for call in self._calls), default=inf)
+        if system.IS_UNIX and (deadline < inf or self._has_alarm):
+            self._has_alarm = deadline < inf
+            left = min(max(deadline - time.monotonic(), 0) + 6 * GRACE, _LONGEST_ALARM)
+            signal.alarm(ceil(left) if self._has_alarm else 0)
+
+
+async def _within(seconds: float, function: Any, args: list[Any], kwargs: dict[str, Any]) -> Any:
+    limit = asyncio.timeout(seconds)
+    try:
+        async with limit:
+            return await function(*args, **kwargs)
+    except TimeoutError as error:
+        if limit.expired():
+            raise TimeLimitExceeded from error
+        raise
+
+
+def _raise_in(thread: int, kind: type[Exception] | None) -> None:
+    """None takes back an exception that the thread has not raised yet."""
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), kind and ctypes.py_object(kind))
