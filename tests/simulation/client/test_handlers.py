@@ -31,7 +31,7 @@ def _none_in_a_drain(schedule, original=Schedule.start):
 
 
 BUGS = {
-    "a drain leaves gaps before finished records": (Schedule, "start", _none_in_a_drain, "a drain repeats", 15),
+    "a drain leaves gaps before finished records": (Schedule, "start", _none_in_a_drain, "a drain repeats", 18),
     "waiting records hold no commit back": (Schedule, "starts", _only_running, "is committed up to", 1),
     "records of one key run together": (Schedule, "_lane_of", lambda _, job: job.number, "key order", 1),
     "one handler too many runs": (Schedule, "__init__", _one_more, "concurrency", 1),

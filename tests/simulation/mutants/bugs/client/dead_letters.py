@@ -7,7 +7,7 @@ from typing import Final
 from barnabas.client.consumer.group_membership import Membership
 from barnabas.client.dead_letters.policy import Attempts
 from tests.simulation.client.dead_letters import run_dead_letter_seed
-from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
+from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
 
 
 def _close_as_finished(original, membership, **named):
@@ -19,8 +19,8 @@ def _count_for_the_partition(attempts, place, offset):
     return attempts._failures.get(place, (offset, 0))[1]
 
 
-def _bug(name, patch, seed=1, **more):
-    return Mutant(name, (patch,), seed=seed, alone=run_dead_letter_seed, **more)
+def _bug(name, *patches, seed=1, **more):
+    return Mutant(name, patches, seed=seed, alone=run_dead_letter_seed, **more)
 
 
 MUTANTS: Final = (
@@ -32,6 +32,7 @@ MUTANTS: Final = (
     _bug(
         "other records' failures lead to a dead letter",
         Patch(Attempts, "count", _count_for_the_partition),
+        Patch(Attempts, "forget", nothing),
         promise="was given up early",
     ),
 )

@@ -70,14 +70,14 @@ MUTANTS: Final = (
         Patch(Jobs, "_alone_from", 99),
         stories.job_that_kills_its_workers,
         promise=_WITH_THE_KILLER,
-        seed=3,
+        seed=16,
     ),
     _bug(
         "suspects always run in the same order",
         wrapped(Jobs, "_next_suspect", _begin_with_the_oldest),
         stories.job_that_kills_its_workers,
         promise=_WITH_THE_KILLER,
-        seed=23,
+        seed=85,
     ),
     _bug(
         "a suspect runs beside a job that waits on its last delivery",
