@@ -206,6 +206,8 @@ class Worker:
 
     def _end_with(self, hanging: list[Call]) -> None:
         """Kill this process, but only when its sound tasks have finished."""
+        if not self._is_stopping:
+            _log.warning("a task hangs beyond its time limit, so this worker ends when its other tasks have finished")
         self.stop()
         if set(self._calls.all) <= set(hanging):
             frames = sys._current_frames()

@@ -159,6 +159,11 @@ class TestWithOneWorker:
         result = shop.finished(shop.tasks.echo.using(run_after=timedelta(seconds=1)).enqueue("in a second"))
         assert result.started_at >= result.enqueued_at + timedelta(seconds=1)
 
+    def test_a_task_may_clean_up_when_its_time_is_up(self, shop):
+        before = len(shop.notes("told"))
+        shop.finished(shop.tasks.spin.enqueue())
+        assert len(shop.notes("told")) == before + 1
+
     def test_a_long_chinese_text_fits(self, shop):
         assert shop.finished(shop.tasks.count_notes.enqueue("中" * 200_000)).status == "SUCCESSFUL"
 

@@ -18,14 +18,14 @@ def create_queues():
     call_command("create_task_queues")
 
 
-def test_a_hanging_task_costs_its_process_but_no_other_task(barnabas, postgres, tmp_path):
+def test_a_hanging_task_costs_its_process_but_no_other_task(barnabas, postgres, tmp_path, capfd):
     with running_shop(barnabas.bootstrap, postgres) as shop:
         create_queues()
         shop.start_worker("--processes", "1", "--concurrency", "2")
         sound = shop.tasks.wait_for.enqueue(str(gate := tmp_path / "gate"))
         eventually(lambda: shop.notes(f"waiting for {gate}"))
         hanging = shop.tasks.hang.enqueue()
-        eventually(lambda: shop.notes("hanging"))
+        eventually(lambda: "ends when its other tasks have" in capfd.readouterr().err)
         gate.touch()
         assert [(shop.finished(each).status, each.attempts) for each in (sound, hanging)] == [
             ("SUCCESSFUL", 1),
@@ -80,8 +80,8 @@ def test_a_failure_is_logged_with_its_task_and_its_traceback(barnabas, postgres,
     with running_shop(barnabas.bootstrap, postgres) as shop:
         create_queues()
         shop.start_worker()
-        result = shop.finished(shop.tasks.refuse.enqueue())
-        assert f"tasks.refuse ({result.id}) has failed\nTraceback" in capfd.readouterr().err
+        result = shop.finished(shop.tasks.give_up.enqueue())
+        assert f"tasks.give_up ({result.id}) has failed\nTraceback" in capfd.readouterr().err
 
 
 def test_a_worker_names_a_missing_migration_which_keeps_the_old_results(barnabas, postgres):
