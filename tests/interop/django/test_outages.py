@@ -76,9 +76,7 @@ def test_sound_tasks_are_done_bad_ones_fail_and_none_is_early(postgres_server, p
         assert {shop.finished(result).status for result in sound + later} == {"SUCCESSFUL"}
         assert {shop.finished(result).status for result in bad} == {"FAILED"}
         assert dead_letters(nodes.bootstrap) == {result.id for result in bad}
-        assert [error.exception_class.__name__ for error in interrupted.errors] == [
-            "OperationalError"
-        ]  # of its own note
+        assert interrupted.attempts > 1
         for result in later:
             assert shop.notes(ascii(result.args[0]))[0][0] >= result.task.run_after.timestamp()
             assert result.started_at >= result.task.run_after
@@ -152,11 +150,13 @@ def test_an_outage_of_the_database_is_no_attempt_of_a_task(barnabas, postgres_se
         postgres_server.kill()
         gate.touch()
         barnabas.move_clock(86_400)
+        shop.start_worker()
         logged = []
         eventually(lambda: logged.append(capfd.readouterr().err) or "".join(logged).count("waits for the database") > 6)
         postgres_server.start()
         connection.close()
         assert [(shop.finished(each).status, each.attempts) for each in (ending, beginning)] == [("SUCCESSFUL", 1)] * 2
+        assert [worker.poll() for worker in shop.workers] == [None, None]
 
 
 def test_five_deployments_give_up_no_task_of_the_next_release(barnabas, postgres):

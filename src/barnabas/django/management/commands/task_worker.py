@@ -19,8 +19,9 @@ from barnabas.client.admin.queues import dead_letter_topic
 from barnabas.client.arguments import rules
 from barnabas.client.blocking import Admin
 from barnabas.django.backend import TaskBackend
+from barnabas.django.database import own_connection, own_rows
 from barnabas.django.management.queue_command import QueueCommand
-from barnabas.django.models import StoredResult, StoredSchedule
+from barnabas.django.models import StoredSchedule
 from barnabas.django.worker import Worker
 from barnabas.runtime.process_pool import ProcessFailed, stop_with_supervisor, supervise
 
@@ -73,14 +74,17 @@ class Command(QueueCommand):
 
 
 def _check_tables() -> None:
-    """A worker would take a missing column for an outage, and wait for ever."""
+    """A worker would take a missing column for an outage, and wait for ever. During an outage, it starts and waits."""
+    connection = own_connection()
     try:
-        StoredResult.rows().first()
-        StoredSchedule._default_manager.using(StoredResult.rows().db).first()
+        own_rows().first()
+        own_rows(StoredSchedule).first()
     except db.Error as error:
-        raise CommandError(f"cannot read the results: {error}\nA new release needs `manage.py migrate`.") from error
+        if connection.connection is not None and connection.is_usable():
+            raise CommandError(f"cannot read the results: {error}\nA new release needs `manage.py migrate`.") from error
     finally:
-        db.connections.close_all()
+        connection.close()
+        del db.connections[connection.alias]
 
 
 def _check_queues(backend: TaskBackend, topics: list[str]) -> None:
