@@ -15,6 +15,7 @@ from barnabas.client.arguments import nouns
 from barnabas.client.arguments.rules import check_has_ended, optional, plain_function
 from barnabas.client.arguments.table import RETRY
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
+from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth
 from barnabas.client.dead_letters.retry import Retry
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.queues.leases import ACCEPT, ShareRecord
@@ -142,7 +143,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
                     continue
                 try:
                     with nullcontext() if spans is None else spans.processing(job.record):
-                        result = handler(job.record)
+                        result = copy_context().run(handler, job.record)
                 except Exception as error:  # noqa: BLE001 - the policy decides
                     _call(thread, running.failed, job, error)
                     continue
@@ -198,6 +199,11 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
     def traced(self, records: ShareRecord[Any, Any] | Sequence[ShareRecord[Any, Any]]) -> AbstractContextManager[None]:
         """`with queue.traced(record):` continues the producer's trace in the block. `run` does that for you."""
         return self._thread.client.traced(records)
+
+    def health(self) -> ConsumerHealth:
+        """As `barnabas.client.ShareConsumer.health`. Any thread may call this, and it waits for no other."""
+        thread = self._opened
+        return thread.client.health() if thread is not None and thread.is_here else NOT_OPEN
 
     def statistics(self) -> ShareConsumerStatistics:
         """A snapshot of this consumer's counters."""

@@ -11,12 +11,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from math import inf
 from typing import Final
 
 
 @dataclass(frozen=True, slots=True)
 class ConsumerHealth:
-    """The result of `Consumer.health`. It is true if the consumer is healthy, and `str` gives a line for a probe.
+    """A consumer's `health()`. It is true if the consumer is healthy, and `str` gives a line for a probe.
 
     Ages are in seconds, and may be a few seconds too low.
     """
@@ -79,8 +80,11 @@ class HealthCheck:
         callback: object,
         missing: Mapping[str, float],
         failure: Exception | None,
+        oldest_job: float = inf,
     ) -> ConsumerHealth:
-        """Takes the marks, since when each topic is missing, and the error that has ended the consumer's reading."""
+        """Takes the marks, since when each topic is missing, the error that has ended the consumer's reading, and when
+        a share consumer's oldest running job began.
+        """
         heartbeat_age = self._heartbeat.age(heartbeat, now)
         stalls = self._fetches = {tp: self._fetches.get(tp) or Stall() for tp in fetches}
         fetch_ages = {tp: stalls[tp].age(mark, now) for tp, mark in fetches.items()}
@@ -101,4 +105,6 @@ class HealthCheck:
                 f"the program has spent {record_age:.0f} s on a record, or without reading "
                 f"(max_poll_interval={self._max_poll_interval:g})"
             )
-        return ConsumerHealth(tuple(problems), heartbeat_age, fetch_age, record_age)
+        if (job_age := now - oldest_job) > self._max_poll_interval:
+            problems.append(f"a handler has run for {job_age:.0f} s (max_processing_time={self._max_poll_interval:g})")
+        return ConsumerHealth(tuple(problems), heartbeat_age, fetch_age, max(record_age, job_age))

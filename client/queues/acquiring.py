@@ -114,6 +114,13 @@ class Acquiring:
         """Whether all sessions have ended."""
         return not any(session.epoch or session.sent for session in self.held.sessions.values())
 
+    @property
+    def unreadable(self) -> list[TopicPartition]:
+        """The partitions that cannot be fetched, while the user waits for records. Any thread may ask."""
+        if self.is_stopped or not self.demand or not self.ration:
+            return []
+        return [tp for key, tp in self.assigned.items() if key in self._troubles or self._view.leader(*tp) is None]
+
     # -- requests ------------------------------------------------------------------------------------------------
 
     def drain(self, now: float, *, hurry: bool = False) -> list[Exchange]:

@@ -87,7 +87,8 @@ class Jobs:
 
     def __init__(self, held: Holdings) -> None:
         self._held: Final = held
-        self._running: Final[set[Job]] = set()
+        self._running: Final[dict[Job, float]] = {}
+        """With the time at which each began."""
         self._waiting: Final[list[tuple[float, int, Job]]] = []
         self._order: Final = count()
         self._retries_from = -inf
@@ -107,6 +108,11 @@ class Jobs:
     def waiting(self) -> int:
         """The number of jobs that wait for another attempt."""
         return sum(job.is_open and job.record._lease.lost is None for _, _, job in self._waiting)
+
+    @property
+    def running_since(self) -> float:
+        """When the oldest running job began. Any thread may ask."""
+        return min(self._running.copy().values(), default=inf)
 
     def is_running(self, job: Job) -> bool:
         """Whether it is between `start` and `end`."""
@@ -143,7 +149,7 @@ class Jobs:
         else:
             self.ration = max(self.ration, 1)
         if job is not None:
-            self._running.add(job)
+            self._running[job] = now
         return job
 
     def next_deadline(self, now: float) -> float:
@@ -157,7 +163,7 @@ class Jobs:
 
     def end(self, job: Job) -> None:
         """The job's handler has returned or failed."""
-        self._running.discard(job)
+        self._running.pop(job, None)
         if job is self._alone:
             self._alone = None
 

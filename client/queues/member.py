@@ -31,6 +31,7 @@ class ShareMember:
         self.assigned: list[TopicIdPartition] = []
         self.may_be_known = False
         """Whether the coordinator may have heard of this member."""
+        self.responses = 0
         self._attempts = 0
         self._pause = _FIRST_PAUSE
 
@@ -59,6 +60,7 @@ class ShareMember:
         if code:
             raise BrokerError(code, f"share group {self.group}", response.error_message)
         self.epoch, self._attempts = response.member_epoch, 0
+        self.responses += 1
         if response.assignment is not None:
             topics = response.assignment.topic_partitions
             self.assigned = [(topic.topic_id, number) for topic in topics for number in topic.partitions]

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, AsyncExitStack, nullcontext
 from functools import partial, wraps
 from inspect import isawaitable
+from math import inf
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self, Unpack, cast
 
@@ -19,6 +20,7 @@ from barnabas.client.arguments.rules import handler as handler_rule
 from barnabas.client.background import Background
 from barnabas.client.callbacks import result_of
 from barnabas.client.cluster import Bootstrap, Cluster, cluster_for
+from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth, HealthCheck
 from barnabas.client.dead_letters.retry import Retry
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ConfigurationError
@@ -31,6 +33,7 @@ from barnabas.client.queues.member import ShareMember
 from barnabas.client.queues.running import Running
 from barnabas.client.queues.taking import BatchLoop, RecordLoop, Taking
 from barnabas.client.queues.tasks import ShareTasks
+from barnabas.client.retries import next_round
 from barnabas.client.security import SecuritySettings
 from barnabas.client.settings import Init, settings_of
 from barnabas.client.statistics import ShareConsumerStatistics
@@ -45,6 +48,8 @@ MAX_RECORDS: Final = 500
 Handler = Callable[[ShareRecord[K, V]], Awaitable[object]]
 """An async function that processes one record."""
 _TIMEOUT_AFTER_ERROR: Final = 5.0
+_SESSION_TIMEOUT: Final = 45.0
+"""The default of share groups. A member is not told its own group's."""
 _OF_THE_GROUP: Final = frozenset({"auto_offset_reset", "isolation_level"})
 
 
@@ -165,6 +170,11 @@ class ShareConsumer(TrioClient, Generic[K, V]):
         )
         self._jobs: Final = Jobs(self._acquiring.held)
         self._handover: Final = Handover(self.cluster, group, self._member.topics)
+        self._health_check: Final = HealthCheck(
+            session_timeout=_SESSION_TIMEOUT,
+            request_timeout=self.cluster.request_timeout,
+            max_poll_interval=max_processing_time,
+        )
         self._was_opened = False
         self._find_spans: Final = partial(spans_for, tracing, self.cluster.client_id, group)
         self._spans: Spans | None = None
@@ -180,6 +190,7 @@ class ShareConsumer(TrioClient, Generic[K, V]):
             nursery = await stack.enter_async_context(Background())
             self._taking.tasks.start(nursery)
             self._handover.start(nursery)
+            nursery.start_soon(self._watch_health)
             self._stack.push_async_exit(stack.pop_all())
         self._taking.open()
         self._taking.tasks.outputs.watch_caller()
@@ -252,9 +263,14 @@ class ShareConsumer(TrioClient, Generic[K, V]):
 
     async def _work(self, handler: Callable[[ShareRecord[K, V]], object], running: Running) -> None:
         self._taking.tasks.outputs.watch_caller()
-        job = None
+        job, task = None, trio.lowlevel.current_task()
+        context = task.context.copy()
+        unchanged = list(map(id, context.values()))
         try:
             while (job := running.step() or await running.take()) is not None:
+                if list(map(id, task.context.values())) != unchanged:  # a new context costs a turn of the event loop
+                    task.context = context.copy()
+                    await trio.lowlevel.cancel_shielded_checkpoint()
                 if not running.is_ready(job) and not await running.get_ready(job):
                     continue
                 try:
@@ -314,6 +330,31 @@ class ShareConsumer(TrioClient, Generic[K, V]):
     def traced(self, records: ShareRecord[Any, Any] | Sequence[ShareRecord[Any, Any]]) -> AbstractContextManager[None]:
         """`with queue.traced(record):` continues the producer's trace in the block. `run` does that for you."""
         return nullcontext() if self._spans is None else self._spans.processing(records)
+
+    def health(self) -> ConsumerHealth:
+        """Whether heartbeats, fetches and the handlers of `run` all make progress, for example for a Kubernetes probe.
+
+        An idle queue and busy workers are healthy, and a topic that does not exist is not. This never blocks and asks
+        no broker, and any thread may call it.
+        """
+        if not self._taking.is_open:
+            return NOT_OPEN
+        tasks, view = self._taking.tasks, self.cluster.view
+        return self._health_check.check(
+            self._taking.now(),
+            heartbeat=self._member.responses,
+            fetches=dict.fromkeys(self._acquiring.unreadable, 0),
+            record=None,
+            callback=None,
+            missing={name: -inf for name in tasks.missing if not view.has_partitions(name)},
+            failure=tasks.failure,
+            oldest_job=self._jobs.running_since,
+        )
+
+    async def _watch_health(self) -> None:
+        while True:
+            await trio.sleep_until(next_round(trio.current_time(), self._health_check.interval))
+            self.health()
 
     def statistics(self) -> ShareConsumerStatistics:
         """A snapshot of this consumer's counters."""

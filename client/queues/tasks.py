@@ -21,9 +21,8 @@ from barnabas.client.queues.acquiring import Acquiring
 from barnabas.client.queues.leases import ACCEPT
 from barnabas.client.queues.member import ShareMember, no_share_groups
 from barnabas.client.queues.session import Exchange
-from barnabas.client.retries import retry_pause
+from barnabas.client.retries import next_round, retry_pause
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.share_acknowledge import ShareAcknowledgeResponse
 from barnabas.protocol.messages.share_fetch import ShareFetchRequest, ShareFetchResponse
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatResponse
@@ -62,6 +61,8 @@ class ShareTasks:
         self._refreshes = 0
         self._log_at = -inf
         self.outputs: Final = Outputs()
+        self.missing: list[str] = []
+        """The topics that did not exist at the last look."""
         self.failure: ClientError | None = None
         """Why the consumer cannot go on."""
 
@@ -158,14 +159,17 @@ class ShareTasks:
 
     async def _warn_of_missing_topics(self) -> None:
         """The coordinator accepts any name, so a typo would look like an empty queue."""
-        await trio.sleep(TOPIC_TIMEOUT)
-        view, topics = self._cluster.view, self._member.topics
-        if all(map(view.has_partitions, topics)):
-            return
-        with suppress(ClientError):  # the heartbeats report a cluster that does not respond
-            await self._cluster.refresh(topics)
-            for name in topics:
-                if name in view.topics and view.topics[name].error == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+        view, topics = self._cluster.view, set(self._member.topics)
+        while True:
+            await trio.sleep_until(next_round(trio.current_time(), TOPIC_TIMEOUT))
+            if unassigned := sorted(topics - {name for name, _ in self._acquiring.assigned.values()}):
+                try:
+                    await self._cluster.refresh(unassigned)
+                except ClientError:  # the heartbeats report a cluster that does not respond
+                    continue
+            known, self.missing = self.missing, [name for name in unassigned if not view.has_partitions(name)]
+            for name in self.missing:
+                if name not in known:
                     _log.warning("share group %s: topic %s does not exist; waiting for it", self._member.group, name)
 
     async def _refresh(self) -> None:

@@ -1,9 +1,12 @@
 """A queue does every sound job, and makes a dead letter of every bad one."""
 
+from contextvars import ContextVar
+
 import pytest
 import trio
 
 from barnabas.client import ConfigurationError, Retry, ShareConsumer
+from barnabas.client.background import Background
 from tests.simulation.client import jobs
 from tests.simulation.client.jobs import BAD, QUEUE, SOUND, run
 from tests.simulation.scripted.script import until
@@ -106,5 +109,68 @@ def test_bad_jobs_on_their_last_delivery_do_not_take_turns_for_hours():
             await take(queue, 4)
         office.hire()
         await office.finish(2 * 900 + 60)
+
+    run(story)
+
+
+def test_a_job_inherits_no_context_variable_from_the_last_one():
+    language, seen = ContextVar("language"), []
+
+    async def story(office):
+        async def handle(record):
+            seen.append(language.get())
+            language.set("de")
+            if len(seen) == 4:
+                queue.stop()
+            if record.offset == 1:
+                raise ConnectionError
+
+        await office.create()
+        await office.send(SOUND, SOUND, SOUND)
+        language.set("en")
+        async with ShareConsumer(office.shop.client, group=QUEUE, topics=QUEUE) as queue:
+            await queue.run(handle)
+
+    run(story)
+    assert seen == ["en"] * 4
+
+
+def test_health_follows_the_topic_the_handlers_and_the_broker():
+    async def story(office):
+        async def handle(record):
+            if record.value == BAD:
+                raise ValueError
+            await may_end.wait()
+
+        async def becomes(text, seconds):
+            await until(lambda: text in str(queue.health()), seconds, f"the health never says: {text}")
+
+        async def stays_healthy(seconds):
+            for _ in range(seconds):
+                assert queue.health(), queue.health()
+                await trio.sleep(1)
+
+        may_end, [broker] = trio.Event(), office.cluster.brokers
+        queue = ShareConsumer(office.shop.client, group=QUEUE, topics=QUEUE, max_processing_time=100)
+        async with queue, Background() as nursery:
+            nursery.start_soon(queue.run, handle)
+            await becomes("the topic jobs does not exist", 15)
+            await office.create()
+            await becomes("healthy", 15)
+            await office.send(BAD)
+            await stays_healthy(120)
+            await office.send(SOUND)
+            await stays_healthy(95)
+            await becomes("max_processing_time=100", 10)
+            may_end.set()
+            await becomes("healthy", 1)
+            await broker.kill()
+            await becomes("coordinator has not responded", 70)
+            await becomes("no fetch has succeeded", 70)
+            broker.start()
+            await becomes("healthy", 60)
+            await office.shop.admin.delete_topics([QUEUE])
+            await becomes("the topic jobs does not exist", 30)
+        assert not queue.health()
 
     run(story)
