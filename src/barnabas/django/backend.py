@@ -17,7 +17,6 @@ from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import InvalidTask, InvalidTaskBackend, TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
 from django.utils import timezone
-from django.utils.json import normalize_json
 
 from barnabas.client import ClientError, ConfigurationError
 from barnabas.client.blocking import Producer
@@ -69,8 +68,7 @@ class TaskBackend(BaseTaskBackend):
             run_after = now + run_after if isinstance(run_after, timedelta) else run_after.astimezone(UTC)
             if (run_after - now).total_seconds() > LONGEST_DELAY:
                 raise InvalidTask(f"run_after is {for_django(run_after)}, but may be at most a year away")
-        arguments = normalize_json(args), normalize_json(kwargs)
-        job = Job(uuid.uuid4().hex, task.module_path, task.queue_name, *arguments, now, run_after)
+        job = Job(uuid.uuid4().hex, task.module_path, task.queue_name, list(args), dict(kwargs), now, run_after)
         row = _results().rows().create(id=job.id, **_results().first_values(job, self))
         result = row.as_result(self.alias)
         try:

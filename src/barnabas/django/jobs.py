@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import re
 import sys
+from contextlib import suppress
 from datetime import datetime
+from functools import cached_property
 from importlib import import_module
 from typing import Annotated, Any, Final
 
@@ -14,6 +16,7 @@ from django.apps import apps
 from django.conf import settings
 from django.tasks import Task
 from django.utils import timezone
+from django.utils.json import normalize_json
 
 from barnabas.django.errors import InvalidRecord, UnknownTask
 
@@ -21,7 +24,7 @@ ID: Final = re.compile(r"\A[0-9a-f]{32}\Z")
 _Time = Annotated[datetime, msgspec.Meta(tz=True)]
 
 
-class Job(msgspec.Struct, frozen=True):
+class Job(msgspec.Struct, frozen=True, dict=True):
     """A record's value, as JSON. Releases share a queue, so a new field needs a default."""
 
     id: Annotated[str, msgspec.Meta(pattern=ID.pattern)]
@@ -32,17 +35,34 @@ class Job(msgspec.Struct, frozen=True):
     enqueued_at: _Time
     run_after: _Time | None
 
-    def encode(self) -> str:
-        """Unlike msgspec, `json` keeps every string and float that Django accepts."""
-        return json.dumps(msgspec.structs.asdict(self), default=datetime.isoformat)
+    @cached_property
+    def text(self) -> str:
+        """In ASCII, which every database stores. Raises TypeError or ValueError if Django refuses an argument."""
+        return self._as_json(ensure_ascii=True)
 
     def as_record(self) -> bytes:
         """Escapes would double the size of Chinese. Only a lone surrogate needs one, and Python's is also JSON's."""
-        text = json.dumps(msgspec.structs.asdict(self), default=datetime.isoformat, ensure_ascii=False)
+        text = self._as_json(ensure_ascii=False) if "\\u" in self.text else self.text
         return text.encode(errors="backslashreplace")
+
+    def _as_json(self, *, ensure_ascii: bool) -> str:
+        """Unlike msgspec, `json` keeps every string and float that Django accepts."""
+        times = {
+            "enqueued_at": self.enqueued_at.isoformat(),
+            "run_after": self.run_after and self.run_after.isoformat(),
+        }
+        fields = msgspec.structs.asdict(self) | times
+        try:
+            return json.dumps(fields, ensure_ascii=ensure_ascii, default=normalize_json)
+        except TypeError:  # Django also accepts bytes as keys, but needs six times as long to visit every value
+            return json.dumps(normalize_json(fields), ensure_ascii=ensure_ascii)
 
     @staticmethod
     def decode(value: bytes | str | None) -> Job:
+        with suppress(
+            ValueError, RecursionError, msgspec.DecodeError
+        ):  # msgspec is faster, but refuses NaN and lone surrogates
+            return msgspec.json.decode(value or "", type=Job)
         try:
             return msgspec.convert(json.loads(value or ""), Job)
         except (ValueError, RecursionError, msgspec.ValidationError) as error:

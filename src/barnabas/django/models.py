@@ -58,7 +58,7 @@ class StoredResult(models.Model):
     def first_values(job: Job, backend: Any) -> dict[str, Any]:
         """Those of a job's new row."""
         due = max(for_django(job.run_after or job.enqueued_at), timezone.now())
-        return {"job": job.encode(), "backend": backend.alias, "expires_at": due + backend.config.result_ttl}
+        return {"job": job.text, "backend": backend.alias, "expires_at": due + backend.config.result_ttl}
 
     def with_error(self, kind: type[BaseException], traceback: str) -> str:
         """The value of `errors` with one more."""
@@ -103,13 +103,15 @@ class StoredResult(models.Model):
             started_at=self.started_at,
             last_attempted_at=self.last_attempted_at,
             finished_at=self.finished_at,
-            args=job.args,
-            kwargs=job.kwargs,
+            args=[],
+            kwargs={},
             backend=backend,
             errors=[TaskError(**error) for error in json.loads(self.errors)],
             worker_ids=json.loads(self.worker_ids),
         )
-        object.__setattr__(result, "_return_value", json.loads(self.return_value))  # backends have no other way
+        # The constructor takes no value. It would normalize the arguments, which costs more than all the rest.
+        for name, value in ("_return_value", json.loads(self.return_value)), ("args", job.args), ("kwargs", job.kwargs):
+            object.__setattr__(result, name, value)
         return result
 
 

@@ -113,7 +113,8 @@ class Results:
         lock = lock_for(self._config.worker_timeout) if is_running else None
         if not self._repeat(lambda: among.filter(id=row.id).update(locked_until=lock, **values)):
             return False
-        vars(row).update(values)
+        for name, value in values.items():
+            setattr(row, name, value)
         return True
 
     def _repeat(self, step: Callable[[], T], *, may_postpone: bool = False) -> T:
