@@ -22,7 +22,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Final, TypeVar
 
-from barnabas.client.errors import ClientError, UnreadableRecords
+from barnabas.client.errors import UnreadableRecords
 from barnabas.client.groups.assignors import ASSIGNORS, COOPERATIVE, Subscriber
 from barnabas.client.groups.classic_core import NO_GENERATION, ClassicCore, SessionConfig, Stage
 from barnabas.client.groups.member import (
@@ -31,6 +31,7 @@ from barnabas.client.groups.member import (
     Assign,
     Describe,
     Fail,
+    Member,
     Revoke,
     RunAssignor,
     Send,
@@ -69,7 +70,7 @@ class ClassicConfig(SessionConfig, frozen=True):
     rack: str | None = None
 
 
-class ClassicMember(ClassicCore):
+class ClassicMember(ClassicCore, Member):
     """Implements `Member`.
 
     SyncGroup sets `_target`. The member then moves `_owned` to it, by `Revoke` before `Assign`, one action at a time.
@@ -77,20 +78,15 @@ class ClassicMember(ClassicCore):
 
     def __init__(self, config: ClassicConfig, jitter: Callable[[], float]) -> None:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""
-        super().__init__(config.group, "consumer", config, jitter)
+        Member.__init__(self)
+        ClassicCore.__init__(self, config.group, "consumer", config, jitter)
         self._config: Final = config
         self._cooperative: Final = config.cooperative.issuperset(config.assignors)
         """Whether all its assignors are cooperative. Only then does it keep partitions while it joins."""
-        self._topics: frozenset[str] = frozenset()
-        self._subscribed = False
-        """Whether it wants to be in the group. `_topics` may still be empty, as for a pattern without a match."""
         self._members: list[Subscriber] = []
         """Empty unless this member leads."""
         self._counts: dict[str, int] = {}
         """The partitions of each topic when this member last assigned them."""
-        self._owned: frozenset[TopicPartition] = frozenset()
-        self._dropped: frozenset[TopicPartition] = frozenset()
-        """Partitions that it must give up before it joins, even if it has subscribed to their topic again."""
         self._target: frozenset[TopicPartition] | None = None
         """The assignment from SyncGroup, until `_owned` equals it."""
         self._user_data: Mapping[str, bytes | None] | None = None
@@ -101,15 +97,6 @@ class ClassicMember(ClassicCore):
         """The new assignment for the user's assignor, which gets it between `Revoke` and `Assign`."""
         self._returned_to_lead = False
         """Whether it is a static leader that skipped the assignment (KIP-814), and has yet to describe the group."""
-        self._away = False
-        """Whether the user has exceeded `max_poll_interval`."""
-        self._left = False
-        """Whether it has left the group for that reason."""
-
-    @property
-    def owned(self) -> frozenset[TopicPartition]:
-        """See `Member`."""
-        return self._owned
 
     @property
     def settled(self) -> bool:
@@ -311,16 +298,6 @@ class ClassicMember(ClassicCore):
         self._counts = dict(Counter(topic for partitions in assigned for topic, _ in partitions))
         return False
 
-    def revoked(self, partitions: frozenset[TopicPartition], now: float) -> None:
-        """See `Member`."""
-        self._busy = False
-        self._dropped -= partitions
-
-    def assigned(self, partitions: frozenset[TopicPartition], now: float) -> None:
-        """See `Member`."""
-        self._busy = False
-        self._owned |= partitions
-
     def got_user_data(self, user_data: Mapping[str, bytes | None]) -> None:
         """`AskUserData` has ended, with the data of each of the user's assignors."""
         self._busy = False
@@ -339,18 +316,6 @@ class ClassicMember(ClassicCore):
                 self._stage = Stage.SYNC
         elif self._stage is Stage.STABLE and not self._returned_to_lead and not counts.items() <= self._counts.items():
             self._join_again = True
-
-    def fenced(self, error: ClientError, now: float) -> None:
-        """See `Member`. The next response to a heartbeat says what is wrong."""
-        self._next_heartbeat = now
-
-    def depart(self, now: float) -> None:
-        """See `Member`."""
-        self._away = True
-
-    def come_back(self, now: float) -> None:
-        """See `Member`."""
-        self._away = self._left = False
 
     def leave(self, reason: str = "the consumer was closed") -> LeaveGroupRequest | None:
         """See `Member`. A static member stays in the group, unless it has unsubscribed."""

@@ -25,7 +25,7 @@ from typing import Final
 import msgspec
 
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.groups.member import Action, Assign, Describe, Fail, Generation, Revoke, Send, Topic, Wait
+from barnabas.client.groups.member import Action, Assign, Describe, Fail, Generation, Member, Revoke, Send, Topic, Wait
 from barnabas.client.retries import retry_pause
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
@@ -61,7 +61,7 @@ class ConsumerGroupConfig(msgspec.Struct, frozen=True):
     request_timeout: float = 30.0
 
 
-class ConsumerMember:
+class ConsumerMember(Member):
     """Implements `Member`.
 
     It reconciles three sets: `_target` is what the coordinator wants, `_owned` what the consumer reads, and
@@ -71,17 +71,15 @@ class ConsumerMember:
 
     def __init__(self, config: ConsumerGroupConfig, jitter: Callable[[], float]) -> None:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""
+        super().__init__()
         self._config: Final = config
         self._jitter: Final = jitter
-        self._topics: frozenset[str] = frozenset()
-        self._subscribed = False
         self._member_id = config.member_id
         self._epoch = _JOIN
         """The member epoch from the last response, or 0 before it joins."""
         self._ids: dict[str, bytes] = {}
         """`_ids` and `_names` map topics both ways, from metadata. Heartbeats have only ids."""
         self._names: dict[bytes, str] = {}
-        self._owned: frozenset[TopicPartition] = frozenset()
         self._target: dict[bytes, frozenset[int]] = {}
         """The coordinator's last assignment, by topic id."""
         self._target_is_old = False
@@ -89,29 +87,20 @@ class ConsumerMember:
         """
         self._asks_for_target = False
         """Whether the open heartbeat is a full one, and was made after the last change of the topics."""
-        self._dropped: frozenset[TopicPartition] = frozenset()
-        """Partitions that it must give up, even if it has subscribed to their topic again."""
         self._owes_report = False
         """The coordinator took partitions away. It waits for a report even if the member no longer had them."""
         self._told_owned: frozenset[TopicPartition] | None = None
         """The partitions in the last heartbeat that listed them. None makes the next heartbeat a full one."""
         self._told_topics: frozenset[str] | None = None
         """The subscription that the coordinator knows. None after a heartbeat has failed."""
-        self._changing = False
-        """Whether an `Assign` or a `Revoke` is running."""
         self._lost_all = False
         """Whether it was fenced or has left. It gives up all its partitions as lost before it joins again."""
-        self._away = False
-        """Whether the user has exceeded `max_poll_interval`."""
-        self._left = False
-        """Whether it has left the group for that reason."""
         self._error: ClientError | None = None
         self._interval = 5.0
         """Seconds between heartbeats, as the coordinator last asked."""
         self._attempts = 0
         self._not_before = 0.0
         """The end of the backoff after a failed heartbeat."""
-        self._next_heartbeat = 0.0
         self._describe_at = 0.0
         """When metadata may be requested again for an assigned topic whose name is unknown."""
 
@@ -119,14 +108,9 @@ class ConsumerMember:
         return f"{self._member_id} of {self._config.group}, epoch {self._epoch}, {len(self._owned)} owned"
 
     @property
-    def owned(self) -> frozenset[TopicPartition]:
-        """See `Member`."""
-        return self._owned
-
-    @property
     def settled(self) -> bool:
         """See `Member`."""
-        joined = self._epoch > 0 and not self._changing and not self._lost_all and not self._away
+        joined = self._epoch > 0 and not self._busy and not self._lost_all and not self._away
         return joined and not self._nameless() and self._wanted() == self._owned
 
     @property
@@ -172,13 +156,13 @@ class ConsumerMember:
             return Fail(self._error)
         if self._away and not self._left:
             return self._go(now)
-        if self._lost_all and not self._changing:
+        if self._lost_all and not self._busy:
             if self._owned:
                 return self._give_up(self._owned, lost=True)
             self._lost_all, self._epoch, self._target, self._next_heartbeat = False, _JOIN, {}, now
         if self._away and not self._lost_all:
             return Wait(float("inf"))
-        if not self._subscribed and not self._owned and not self._changing:
+        if not self._subscribed and not self._owned and not self._busy:
             return self._resign()
         if self._not_before > now:
             return Wait(self._not_before)
@@ -211,17 +195,17 @@ class ConsumerMember:
         return Wait(min(self._next_heartbeat, self._describe_at) if self._nameless() else self._next_heartbeat)
 
     def _next_change(self) -> Action | None:
-        if self._changing or self._epoch <= 0:
+        if self._busy or self._epoch <= 0:
             return None
         if surplus := self._owned - (self._wanted() - self._dropped):
             return self._give_up(surplus, lost=False)
         if not self._target_is_old and (missing := self._wanted() - self._owned):
-            self._changing = True
+            self._busy = True
             return Assign(missing)
         return None
 
     def _give_up(self, partitions: frozenset[TopicPartition], *, lost: bool) -> Revoke:
-        self._changing = True
+        self._busy = True
         self._owned -= partitions
         return Revoke(partitions, lost)
 
@@ -238,7 +222,7 @@ class ConsumerMember:
         return any(topic_id not in self._names for topic_id in self._target)
 
     def _has_news(self) -> bool:
-        return self._epoch > 0 and not self._changing and (self._owes_report or self._told_owned != self._owned)
+        return self._epoch > 0 and not self._busy and (self._owes_report or self._told_owned != self._owned)
 
     def _heartbeat(self) -> ConsumerGroupHeartbeatRequest:
         """The next heartbeat. It normally has only the fields that have changed.
@@ -252,7 +236,7 @@ class ConsumerMember:
         says_all = self._told_owned is None
         topics = self._topics if says_all or self._told_topics != self._topics else None
         is_known = self._told_owned == self._owned and not self._owes_report
-        owned = None if self._changing or is_known else self._owned
+        owned = None if self._busy or is_known else self._owned
         self._told_topics = self._topics
         self._asks_for_target = says_all and owned is not None
         if owned is not None:
@@ -329,33 +313,11 @@ class ConsumerMember:
         self._not_before = self._next_heartbeat = now + retry_pause(self._attempts, self._jitter())
         self._attempts += 1
 
-    def revoked(self, partitions: frozenset[TopicPartition], now: float) -> None:
-        """See `Member`."""
-        self._changing = False
-        self._dropped -= partitions
-
-    def assigned(self, partitions: frozenset[TopicPartition], now: float) -> None:
-        """See `Member`."""
-        self._changing = False
-        self._owned |= partitions
-
     def described(self, topics: Mapping[str, Topic], now: float) -> None:
         """See `Member`. The coordinator names topics by their ids."""
         for name, topic in topics.items():
             self._ids[name] = topic.topic_id
             self._names[topic.topic_id] = name
-
-    def fenced(self, error: ClientError, now: float) -> None:
-        """See `Member`. The next heartbeat brings the current epoch."""
-        self._next_heartbeat = now
-
-    def depart(self, now: float) -> None:
-        """See `Member`."""
-        self._away = True
-
-    def come_back(self, now: float) -> None:
-        """See `Member`."""
-        self._away = self._left = False
 
     def leave(self) -> ConsumerGroupHeartbeatRequest | None:
         """See `Member`. A static member says that it will come back, unless it has unsubscribed."""

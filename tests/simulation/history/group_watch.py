@@ -145,7 +145,7 @@ class GroupWatch:
         if isinstance(message, HeartbeatRequest | JoinGroupRequest | SyncGroupRequest):
             return True
         member = self._member
-        return response.assignment is None and not member._changing and member.owned <= member._wanted()
+        return response.assignment is None and not member._busy and member.owned <= member._wanted()
 
 
 def _offsets(message: OffsetCommitRequest) -> dict[Place, int]:
