@@ -45,7 +45,21 @@ class ProducerSettings(SecuritySettings, Generic[WriteK, WriteV], total=False):
     tracing: bool | None
 
 
-class ConsumerSettings(SecuritySettings, Generic[ReadK, ReadV], total=False):
+class ReaderSettings(SecuritySettings, Generic[ReadK, ReadV], total=False):
+    """The settings that both kinds of consumer have."""
+
+    key_deserializer: AnyDeserializer[ReadK] | None
+    value_deserializer: AnyDeserializer[ReadV] | None
+    fetch_max_wait: float
+    fetch_max_bytes: int
+    check_crcs: bool
+    request_timeout: float
+    client_rack: str
+    client_id: str
+    tracing: bool | None
+
+
+class ConsumerSettings(ReaderSettings[ReadK, ReadV], total=False):
     """See `barnabas.client.Consumer`."""
 
     topics: Topics | None
@@ -64,18 +78,9 @@ class ConsumerSettings(SecuritySettings, Generic[ReadK, ReadV], total=False):
     on_lost: RebalanceCallback | None
     auto_offset_reset: OffsetReset | None
     isolation_level: Literal["read_uncommitted", "read_committed"]
-    key_deserializer: AnyDeserializer[ReadK] | None
-    value_deserializer: AnyDeserializer[ReadV] | None
     fetch_min_bytes: int
-    fetch_max_wait: float
-    fetch_max_bytes: int
     max_partition_fetch_bytes: int
     max_buffered: int
-    check_crcs: bool
-    request_timeout: float
-    client_rack: str
-    client_id: str
-    tracing: bool | None
 
 
 class MembershipSettings(SecuritySettings, total=False):
