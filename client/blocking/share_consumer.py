@@ -95,13 +95,14 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
 
     def _run_workers(self, handler: Handler[ReadK, ReadV], running: Running, concurrency: int) -> None:
         errors: list[BaseException] = []
-        ended = [threading.Event() for _ in range(concurrency)]
+        parts: list[Callable[[], None]] = [partial(self._work, handler, running)] * concurrency
+        parts.append(partial(_call, self._thread, running.hand_over))
         client = self._thread.client
         stop = client._taking.stop
 
-        def work(has_ended: threading.Event) -> None:
+        def work(part: Callable[[], None], has_ended: threading.Event) -> None:
             try:
-                self._work(handler, running)
+                part()
             except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
                 errors.append(error)
                 stop()
@@ -110,9 +111,10 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
 
         started: list[threading.Event] = []
         try:
-            for event in ended:
+            for part in parts:
+                event = threading.Event()
                 threading.Thread(
-                    target=copy_context().run, args=(work, event), name="barnabas-handler", daemon=True
+                    target=copy_context().run, args=(work, part, event), name="barnabas-handler", daemon=True
                 ).start()
                 started.append(event)
             for event in started:

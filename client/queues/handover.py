@@ -1,4 +1,4 @@
-"""Writes a failed job to the dead-letter topic, or sends it again with a delay. The job is acknowledged afterwards."""
+"""Writes a failed job to the dead-letter topic, or a copy of a job to its queue. The job is acknowledged afterwards."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import trio
 from barnabas.client.admin.configs import describe_configs
 from barnabas.client.admin.queues import COPIES_RECORD, DEAD_LETTER_TOPIC, add_dead_letter_topic, dead_letter_topic
 from barnabas.client.cluster import Cluster
-from barnabas.client.config_kinds import GROUP
+from barnabas.client.config_kinds import BROKER, GROUP
 from barnabas.client.dead_letters.headers import Stage, failure_headers, pointer_headers
 from barnabas.client.dead_letters.retry import Retry
 from barnabas.client.dead_letters.writer import write_dead_letter
@@ -27,6 +27,8 @@ from barnabas.client.queues.resending import LONGEST_HOLD, Resent, needs_delays,
 
 _log: Final = logging.getLogger("barnabas.client")
 _DELIVERY_LIMIT: Final = "share.delivery.count.limit"
+_WINDOW: Final = "share.partition.max.record.locks"
+_KAFKA_DEFAULTS: Final = "barnabas.kafka.defaults"
 _TIMEOUT_AT_START: Final = 5.0
 
 
@@ -43,13 +45,14 @@ class Handover:
         self._settings: dict[str, str] = {}
         """The group's, as last seen."""
         self._looking: Final = trio.Lock()
+        self._has_window: bool | None = None
 
     def start(self, nursery: trio.Nursery) -> None:
         """The producer of the copies runs there, from the first copy until the nursery is cancelled."""
         self._nursery = nursery
 
-    async def prepare(self, retry: Retry) -> int | None:
-        """Returns the group's delivery limit, if it can be read. Raises DelaysNotEnabled if the policy needs them."""
+    async def prepare(self, retry: Retry) -> tuple[int, int]:
+        """Returns the group's delivery limit and window, or 0. Raises DelaysNotEnabled if the policy needs them."""
         if needs_delays(retry):
             for topic in self._topics:
                 try:
@@ -63,7 +66,15 @@ class Handover:
         except ClientError as error:
             _log.warning("share group %s: run() cannot read its dead-letter topic's name: %s", self.group, error)
         self._check_source(self._topic)
-        return int(limit) if (limit := self._settings.get(_DELIVERY_LIMIT)) else None
+        return int(self._settings.get(_DELIVERY_LIMIT) or 0), int(self._settings.get(_WINDOW) or 0)
+
+    async def has_window(self, broker: int) -> bool:
+        """Whether finished records count against the limit on locks, as in Apache Kafka. True if that is unknown."""
+        async with self._looking:
+            if self._has_window is None:
+                [found] = (await describe_configs(self._cluster, BROKER, [str(broker)], [_KAFKA_DEFAULTS])).values()
+                self._has_window = isinstance(found, ClientError) or [each.value for each in found] != ["false"]
+            return self._has_window
 
     async def secure_dead_letter_topic(self) -> str:
         """Returns the group's dead-letter topic. If it has none, it gets one. Raises ClientError if that fails."""
@@ -94,10 +105,13 @@ class Handover:
             job, headers = replace(job, key=None, value=None), pointer_headers(headers)
         await write_dead_letter(self._cluster, topic, job, headers)
 
-    async def resend(self, job: ConsumerRecord, delay: float, attempts: int, elapsed: float) -> None:
-        """Return when the waiting topic has the job's copy. Raises ClientError."""
+    async def resend(
+        self, job: ConsumerRecord, delay: float | None, attempts: int, elapsed: float, pause: float = 0.0
+    ) -> None:
+        """Return when the brokers have the job's copy. Its next worker waits for `pause`. Raises ClientError."""
         first_failure_ms = round((time.time() - elapsed) * 1000)
-        facts = Resent(self.group, attempts, first_failure_ms, ceil((elapsed + delay) * 1000))
+        due_ms = round((time.time() + pause) * 1000) if pause > 0 else 0
+        facts = Resent(self.group, attempts, first_failure_ms, ceil((elapsed + (delay or 0)) * 1000), due_ms)
         async with self._opening:
             assert self._nursery is not None
             producer: SupervisedProducer = self._producer or await self._nursery.start(self._keep_producer)
@@ -112,7 +126,7 @@ class Handover:
             await trio.sleep_forever()
 
     async def _read_settings(self) -> None:
-        names = [_DELIVERY_LIMIT, DEAD_LETTER_TOPIC, COPIES_RECORD]
+        names = [_DELIVERY_LIMIT, _WINDOW, DEAD_LETTER_TOPIC, COPIES_RECORD]
         found = (await describe_configs(self._cluster, GROUP, [self.group], names))[self.group]
         if isinstance(found, ClientError):
             raise found

@@ -1,7 +1,7 @@
-"""Decides when a failed job is sent again with a delay, and has the headers of that copy. Pure.
+"""Decides when a failed job is sent again with a delay, and has the headers of a job's copy. Pure.
 
-A group reads only so far past a partition's oldest unfinished record. So a job stays locked only for pauses that end
-within `LONGEST_HOLD` of its first failure. Every reader of the topic gets the copy, and its headers name its group.
+A group has only so many unfinished records of a partition. So a job stays locked only for pauses that end within
+`LONGEST_HOLD` of its first failure. Every reader of the topic gets a copy, and its headers name its group.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ LONGEST_HOLD: Final = 900.0
 _SHORTEST_DELAY: Final = 1.0
 _PREFIX: Final = "__barnabas.errors.retry."
 """A dead letter and a replay leave out the headers that begin with `__barnabas.errors.`."""
-_NUMBERS: Final = ("attempts", "first.failure.timestamp", "elapsed.ms")
+_NUMBERS: Final = ("attempts", "first.failure.timestamp", "elapsed.ms", "due.timestamp")
 _LONGEST_NUMBER: Final = 18
 
 
@@ -51,6 +51,8 @@ class Resent(msgspec.Struct, frozen=True):
     first_failure_ms: int
     elapsed_ms: int
     """From the first failure until the copy is due. It counts where clocks disagree, as when a test has moved one."""
+    due_ms: int = 0
+    """When the pause ends, for a copy without a delay. Release 0.6 does not write this."""
 
     def elapsed(self, now_ms: int) -> float:
         """The seconds since the first failure."""
@@ -58,7 +60,7 @@ class Resent(msgspec.Struct, frozen=True):
 
     def headers(self) -> list[Header]:
         """The reverse of `read_resent`."""
-        numbers = zip(_NUMBERS, (self.attempts, self.first_failure_ms, self.elapsed_ms), strict=True)
+        numbers = zip(_NUMBERS, (self.attempts, self.first_failure_ms, self.elapsed_ms, self.due_ms), strict=True)
         return [(_PREFIX + "group", self.group.encode()), *((_PREFIX + name, b"%d" % each) for name, each in numbers)]
 
 
@@ -67,6 +69,7 @@ def read_resent(headers: Sequence[Header]) -> Resent | None:
     found = {name.removeprefix(_PREFIX): value or b"" for name, value in headers if name.startswith(_PREFIX)}
     if "group" not in found:
         return None
+    found.setdefault("due.timestamp", b"0")
     numbers = [found.get(name, b"") for name in _NUMBERS]
     if not all(each.isdigit() and len(each) <= _LONGEST_NUMBER for each in numbers):
         return None

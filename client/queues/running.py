@@ -2,6 +2,7 @@
 
 A worker gets a job from `step`, or else from `take`. It calls the handler, and reports with `done` or `failed`. The
 methods that are not async wake no task directly, so the blocking client calls them from its workers' threads.
+`hand_over` runs beside the workers.
 """
 
 from __future__ import annotations
@@ -20,9 +21,9 @@ from barnabas.client.deserializer import UndecodableRecord
 from barnabas.client.errors import ClientClosed, ClientError, UnreadableRecords
 from barnabas.client.producer.transactions import ProducerFenced
 from barnabas.client.queues.handover import Handover
-from barnabas.client.queues.jobs import Job, Jobs
+from barnabas.client.queues.jobs import DEFAULT_WINDOW, Job, Jobs
 from barnabas.client.queues.leases import ACCEPT, REJECT, RELEASE
-from barnabas.client.queues.resending import delay_for, read_resent, without_resent
+from barnabas.client.queues.resending import LONGEST_HOLD, delay_for, read_resent, without_resent
 from barnabas.client.queues.taking import Taking
 from barnabas.client.queues.verdicts import FailedWith, Postponed
 
@@ -31,10 +32,13 @@ _ALWAYS_FATAL: Final = (ClientClosed, ProducerFenced)
 """These would fail every later job too."""
 _KEPT_PAUSE: Final = 30.0
 """Between the attempts of a job that cannot be given up."""
+_TICK: Final = 0.1
+_TICK_AT_STOP: Final = 0.02
+_TIMEOUT_AT_STOP: Final = 10.0
 
 
 class Running:
-    """A job leaves the queue only when it is done, or when a dead-letter topic or a delayed copy takes its place."""
+    """A job leaves the queue only when it is done, or when a dead-letter topic or a copy takes its place."""
 
     def __init__(self, taking: Taking[Any, Any], jobs: Jobs, handover: Handover, handler: object, retry: Retry) -> None:
         self._taking: Final = taking
@@ -47,7 +51,8 @@ class Running:
     async def prepare(self) -> None:
         """Raises ClientError if the policy cannot be carried out, so that nobody first learns it at a failure."""
         self._taking.check_open()
-        self._jobs.delivery_limit = await self._handover.prepare(self._retry)
+        self._jobs.delivery_limit, window = await self._handover.prepare(self._retry)
+        self._jobs.window = window or DEFAULT_WINDOW
 
     def begin(self) -> None:
         """Call this before the first worker starts."""
@@ -90,8 +95,13 @@ class Running:
 
     def _start(self) -> Job | None:
         jobs, taking = self._jobs, self._taking
-        while (job := jobs.start(taking.now())) is not None and not self._admit(job):
-            self.done(job)
+        while (job := jobs.start(now := taking.now())) is not None:
+            if not self._admit(job):
+                self._end(job, ACCEPT)
+            elif job.history.due > now:
+                self._postpone(job, job.history.due - now)
+            else:
+                break
         taking.set_ration(jobs.ration)
         return job
 
@@ -102,11 +112,13 @@ class Running:
             if resent.group != self._handover.group:
                 return False
             record.headers = without_resent(record.headers)
-            if not history.failures:
+            if not history.delivery_count:
+                now, now_ms = self._taking.now(), time.time_ns() // 1_000_000
                 history.failures = resent.attempts
-                history.since = self._taking.now() - resent.elapsed(time.time_ns() // 1_000_000)
+                history.since = now - resent.elapsed(now_ms) if resent.attempts else inf
+                history.due = now + min((resent.due_ms - now_ms) / 1000, LONGEST_HOLD)
         record.attempt = history.failures + 1
-        return not history.is_handed_over
+        return not history.is_finished
 
     def is_ready(self, job: Job) -> bool:
         """Decode the job's record, if that needs no waiting and does not fail. Otherwise call `get_ready`."""
@@ -151,6 +163,7 @@ class Running:
 
     def done(self, job: Job) -> None:
         """The handler has returned."""
+        self._jobs.done(job, self._taking.now())
         self._end(job, ACCEPT)
 
     def abandon(self, job: Job | None) -> None:
@@ -177,7 +190,7 @@ class Running:
         if not job.is_open or not job.is_locked(now):
             why = "the group will deliver it again" if job.is_open else "the handler has given it an outcome"
             _log.warning("%s; %s", failure_text(job.record, error), why)
-            self._jobs.end(job)
+            self._postpone(job, pause or 0.0)
         elif pause is None:
             if not await self._give_up(job, error, "TASK_PUT", self._handler):
                 raise error
@@ -199,7 +212,7 @@ class Running:
         except ClientError as obstacle:
             _log.warning("%s cannot be sent again with a delay, so it stays locked: %s", _location(job), obstacle)
             return False
-        job.history.is_handed_over = True
+        job.history.is_finished = True
         self._end(job, ACCEPT)
         log_retry(job.record, error, job.history.failures, f"it is sent again, and arrives in {delay:.0f} s")
         return True
@@ -220,13 +233,61 @@ class Running:
         except ClientError as obstacle:
             outcome, fate = REJECT, f"rejected, and only the broker can write a dead letter: {obstacle}"
         else:
-            job.history.is_handed_over = True
+            job.history.is_finished = True
             outcome, fate = ACCEPT, f"now in {topic}"
         self._end(job, outcome)
         self._jobs.given_up += 1
         trace = error if outcome == REJECT else None  # nothing else keeps it
         _log.error("%s, and is given up after attempt %d; it is %s", failure, attempts, fate, exc_info=trace)
         return True
+
+    # Jobs that do not run
+
+    async def hand_over(self) -> None:
+        """Replace the jobs that `Jobs.withdraw` names. Returns after `stop`, when this consumer has no job left."""
+        taking, jobs = self._taking, self._jobs
+        while taking.is_open and not (taking.is_stopped and jobs.is_empty):
+            if withdrawn := jobs.withdraw(taking.now(), is_stopped=taking.is_stopped):
+                async with trio.open_nursery() as nursery:
+                    for job in withdrawn:
+                        nursery.start_soon(self._replace, job, taking.is_stopped)
+                taking.wake_all()
+            if taking.is_stopped or jobs.may_wait:
+                await trio.sleep(_TICK_AT_STOP if taking.is_stopped else _TICK)
+            else:
+                await taking.watchers.park()
+
+    async def _replace(self, job: Job, is_stopped: bool) -> None:
+        """A release uses up a delivery, and loses the history. A copy does neither, but every reader gets it."""
+        jobs, history = self._jobs, job.history
+        try:
+            if not self._admit(job):
+                self._end(job, ACCEPT)
+            elif is_stopped:
+                if (history.delivery_count and history.failures) or job.record.delivery_count > 1:
+                    with trio.move_on_after(_TIMEOUT_AT_STOP):
+                        await self._copy(job, "so it is released")
+            elif jobs.has_few_deliveries_left(job) or await self._handover.has_window(job.record._lease.broker):
+                await self._copy(job, "so it stays locked")
+            else:
+                jobs.window = inf
+        finally:
+            if is_stopped:
+                self.abandon(job)
+            elif jobs.is_running(job):
+                self._postpone(job, history.due - self._taking.now())
+
+    async def _copy(self, job: Job, otherwise: str) -> None:
+        now, history = self._taking.now(), self._jobs.remember(job)
+        elapsed = max(now - history.since, 0.0)
+        try:
+            await self._handover.resend(job.as_written(), None, history.failures, elapsed, history.due - now)
+        except ClientError as obstacle:
+            _log.warning("%s cannot be sent again, %s: %s", _location(job), otherwise, obstacle)
+            history.may_be_copied = False
+        else:
+            history.is_finished = True
+            self._end(job, ACCEPT)
 
 
 def _location(job: Job) -> str:

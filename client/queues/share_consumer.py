@@ -251,6 +251,7 @@ class ShareConsumer(TrioClient, Generic[K, V]):
         running.begin()
         try:
             async with trio.open_nursery() as nursery:
+                nursery.start_soon(running.hand_over)
                 for _ in range(concurrency):
                     nursery.start_soon(self._work, handler, running)
         except ExceptionGroup as group:  # the first error has ended the other workers
@@ -288,7 +289,10 @@ class ShareConsumer(TrioClient, Generic[K, V]):
             running.abandon(job)
 
     def stop(self) -> None:
-        """Take no more records. Each loop ends when its body has finished, and `run` returns after its handlers."""
+        """Take no more records. Each loop ends when its body has finished, and `run` returns after its handlers.
+
+        `run` gives its other jobs back at once. It sends a copy of each that has failed or was delivered before.
+        """
         self._taking.stop()
 
     # Outcomes

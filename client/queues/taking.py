@@ -45,6 +45,8 @@ class Taking(Generic[K, V]):
         self.deserializers: Final = deserializer.given
         self.tasks: Final = make_tasks(self.wake_next)
         self._waiters: Final = trio.lowlevel.ParkingLot()
+        self.watchers: Final = trio.lowlevel.ParkingLot()
+        """They want no record, but must see each `wake_all`."""
         self._looking_up: Final = trio.StrictFIFOLock()
         self._undecodable: list[ShareRecord[Any, Any]] = []
         """Records that the user has only in an error. They are released when somebody asks for more."""
@@ -64,12 +66,12 @@ class Taking(Generic[K, V]):
     def close(self) -> None:
         """Return no more records."""
         self.is_open, self._yield_at = False, -inf
-        self._waiters.unpark_all()
+        self._unpark_all()
 
     def stop(self) -> None:
         """End all loops when they next ask for a record. Any thread or signal handler may call this."""
         self._acquiring.is_stopped, self._yield_at = True, -inf
-        self._later(self._waiters.unpark_all)
+        self._later(self._unpark_all)
 
     def put_back(self, records: list[ShareRecord[Any, Any]]) -> None:
         """The caller of `take` was interrupted, and has not seen these records."""
@@ -103,7 +105,11 @@ class Taking(Generic[K, V]):
     def wake_all(self) -> None:
         """Let the driver, and all who wait for a record, check again."""
         self._soon(self.tasks.wake)
-        self._soon(self._waiters.unpark_all)
+        self._soon(self._unpark_all)
+
+    def _unpark_all(self) -> None:
+        self._waiters.unpark_all()
+        self.watchers.unpark_all()
 
     def must_yield(self) -> bool:
         """Whether the next record has to be awaited, so that the consumer's tasks get a turn."""

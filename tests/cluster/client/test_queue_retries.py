@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import json
 from contextlib import asynccontextmanager
+from contextvars import ContextVar
 from functools import wraps
 from inspect import signature
 
 import anyio
 import pytest
 
-from barnabas.client import BrokerError, ConfigurationError, Retry, UndecodableRecord
+from barnabas.client import BrokerError, ConfigurationError, Retry, UndecodableRecord, blocking
 from barnabas.client.dead_letters.headers import read_failure
+from barnabas.client.queues.resending import read_resent
 from barnabas.testing import kafka
 from tests.support.client import kinds
 from tests.support.client.kinds import Admin, Consumer, Producer, ShareConsumer
@@ -91,7 +93,7 @@ async def records_of(one, topic):
 
 
 @for_kinds()
-async def test_a_waiting_job_holds_no_worker_and_stop_releases_it(one, kind):
+async def test_a_waiting_job_holds_no_worker_and_stop_sends_its_copy(one, kind):
     name, done = await queue_with(one, [b"%d" % number for number in range(30)]), []
 
     async def handle(record):
@@ -102,7 +104,9 @@ async def test_a_waiting_job_holds_no_worker_and_stop_releases_it(one, kind):
     async with working(one, name, handle, retry=Retry(**SLOW)) as queue:
         await until(lambda: len(done) == 27 and queue.statistics().records_waiting == 3)
     async with ShareConsumer(one.bootstrap, group=name, topics=name) as queue:
-        assert [(each.offset, each.delivery_count) for each in await take(queue, 3)] == [(0, 2), (10, 2), (20, 2)]
+        copies = await take(queue, 3)
+    assert sorted(each.value for each in copies) == [b"0", b"10", b"20"]
+    assert sorted((each.offset, read_resent(each.headers).attempts) for each in copies) == [(30, 1), (31, 1), (32, 1)]
 
 
 @for_kinds()
@@ -147,7 +151,7 @@ async def test_a_job_that_is_given_up_is_one_dead_letter_with_its_exception(one,
 
 
 @for_kinds()
-async def test_a_fatal_error_ends_run_and_releases_the_jobs(one, kind):
+async def test_a_fatal_error_ends_run_and_gives_the_jobs_back(one, kind):
     name = await queue_with(one, [b"waits", b"fatal"])
 
     async def handle(record):
@@ -156,7 +160,7 @@ async def test_a_fatal_error_ends_run_and_releases_the_jobs(one, kind):
     async with ShareConsumer(one.bootstrap, group=name, topics=name) as queue:
         with pytest.raises(PermissionError):
             await queue.run(handle, retry=Retry(fatal=PermissionError, **SLOW))
-        assert sorted((each.offset, each.delivery_count) for each in await take(queue, 2)) == [(0, 2), (1, 2)]
+        assert sorted(each.value for each in await take(queue, 2)) == [b"fatal", b"waits"]
 
 
 @for_kinds()
@@ -264,3 +268,25 @@ async def test_a_refused_request_does_not_lose_the_dead_letter(one, kind, caplog
     assert (letter.value, read_failure(letter.headers).is_of_share_group) == (b"job", by_broker)
     assert ("it is rejected, and only the broker can write a dead letter" in caplog.text) == by_broker
     assert ("ConnectionError: the cause" in caplog.text) == by_broker
+
+
+@for_kinds()
+async def test_each_job_has_a_fresh_context_and_the_consumer_is_healthy(one, kind):
+    name, language, seen = await queue_with(one, [b"1", b"2", b"3"]), ContextVar("language", default="en"), []
+
+    def plain(_record):
+        seen.append(language.get())
+        language.set("de")
+
+    async def handle(record):
+        plain(record)
+
+    if kind == "blocking":
+        with blocking.ShareConsumer(one.bootstrap, group=name, topics=name) as queue:
+            queue.run(lambda record: (plain(record), record.offset == 2 and queue.stop()))
+            assert queue.health()
+    else:
+        async with working(one, name, handle) as queue:
+            await until(lambda: len(seen) == 3)
+            assert queue.health()
+    assert (seen, bool(queue.health())) == (["en"] * 3, False)

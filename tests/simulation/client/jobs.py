@@ -19,13 +19,14 @@ from barnabas.client import BrokerError, ClientError, Retry, ShareConsumer
 from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.dead_letters.headers import read_failure
+from barnabas.client.queues.verdicts import Postponed
 from barnabas.protocol.errors import ErrorCode
 from tests.simulation.delays import shop as shops
 from tests.simulation.scripted.script import until
 from tests.simulation.world.cluster import Violation
 
 QUEUE, LETTERS = "jobs", "dlq.jobs"
-SOUND, BAD, KILLER = b"sound", b"bad", b"killer"
+SOUND, BAD, KILLER, ENDLESS = b"sound", b"bad", b"killer", b"endless"
 
 
 class Office:
@@ -42,6 +43,10 @@ class Office:
         """That a handler takes."""
         self.restarts_after, self.stops = (), 0
         """The exceptions that `run` may raise, and how often it has."""
+        self.at_work = set()
+        """The consumer and the key of each handler that runs."""
+        self.twins = []
+        self.patience = 20
         self.workers = {}
         """The function that kills each live one, by its consumer."""
 
@@ -89,18 +94,38 @@ class Office:
         with trio.CancelScope() as scope:
             async with (
                 ClientCluster(self.cluster.bootstrap, network=network, rng=rng) as client,
-                ShareConsumer(client, group=group, topics=QUEUE, max_processing_time=20, fetch_max_wait=5) as queue,
+                ShareConsumer(
+                    client, group=group, topics=QUEUE, max_processing_time=self.patience, fetch_max_wait=5
+                ) as queue,
             ):
                 self.workers[queue] = kill
                 try:
-                    await queue.run(partial(self._handle, kill), **how)
+                    await queue.run(partial(self._handle_once, queue, kill), **how)
                 except self.restarts_after:
                     self.stops += 1
-                    del self.workers[queue]
-                    is_dead.set()
+                self.workers.pop(queue, None)
+                is_dead.set()
+
+    async def _handle_once(self, queue, kill, record):
+        if (queue, record.key) in self.at_work:
+            self.twins.append(record.key)
+        self.at_work.add((queue, record.key))
+        try:
+            await self._handle(kill, record)
+        finally:
+            self.at_work.discard((queue, record.key))
+
+    async def deploy(self):
+        """Stop each worker in turn, so that its jobs pass through all the others."""
+        for queue in list(self.workers):
+            queue.stop()
+            await until(lambda queue=queue: queue not in self.workers, 90, "a worker does not stop")
+            await trio.sleep(self.rng.uniform(0, 4))
 
     async def _handle(self, kill, record):
         self.attempts[record.key].append((trio.current_time(), record))
+        if record.value == ENDLESS:
+            raise Postponed(30)
         await trio.sleep(self.seconds * (0.5 if record.value == KILLER else self.rng.uniform(0.6, 1.4)))
         if record.value == KILLER:
             kill()
@@ -110,6 +135,9 @@ class Office:
         if record.value == BAD:
             raise ValueError
         self.done[record.key] += 1
+
+    async def refuse_copies(self):
+        await self.shop.admin.alter_configs("topic", {QUEUE: {"max.message.bytes": 20}})
 
     async def take_database_away(self, seconds):
         self.is_database_away = True
@@ -150,17 +178,20 @@ class Office:
         return sum(lags) if lags and None not in lags else None
 
 
-def run(story, seed=1, brokers=1):
+def run(story, seed=1, brokers=1, *, like_kafka=False):
     async def in_office(shop):
         office = Office(shop, seed)
         async with Background() as office.nursery:
             await story(office)
+        if office.twins:
+            raise Violation(f"a worker has started the job {office.twins[0]} beside itself")
 
     settings = {
         "share.coordinator.state.topic.num.partitions": 1,
         "share.coordinator.state.topic.replication.factor": brokers,
         "share.coordinator.state.topic.min.isr": min(brokers, 2),
         "broker.session.timeout.ms": 4000,
+        **({"barnabas.kafka.defaults": "true"} if like_kafka else {}),
     }
     clock = SimpleNamespace(time=shops.now, time_ns=lambda: int(shops.now() * 1e9))
     with (
@@ -216,7 +247,34 @@ async def job_that_kills_its_workers(office):
         raise Violation(f"{count} jobs are dead letters, and not only the killer")
 
 
+async def deployments_and_new_leaders(office):
+    """Sound jobs wait through more stops than they have deliveries, and through more jobs than the window has."""
+    rng = office.rng
+    await office.create(partitions=rng.randint(1, 2), partition_max_record_locks=100)
+    await office.send(ENDLESS, *[SOUND] * 10)
+    office.is_database_away = True
+    office.hire(rng.randint(1, 3), concurrency=rng.choice([1, 4]), retry=Retry(max_backoff=20))
+    for _ in range(7):
+        await trio.sleep(rng.uniform(4, 10))
+        await office.deploy()
+        if rng.random() < 0.5:
+            await office.restart(rng.choice(office.cluster.brokers))
+    office.is_database_away = False
+    await office.send(*[SOUND] * 400)
+    await all_but_one_are_done(office, 200)
+
+
+async def all_but_one_are_done(office, seconds):
+    limit = trio.current_time() + seconds
+    await until(lambda: len(office.done) == len(office.jobs) - 1 or trio.current_time() > limit, seconds + 5, "")
+    if letters := await office.letters():
+        raise Violation(f"the sound job {letters[0].key} is given up")
+    if left := len(office.jobs) - 1 - len(office.done):
+        raise Violation(f"one job holds up {left} others")
+
+
 def run_jobs_seed(seed):
+    run(deployments_and_new_leaders, seed, brokers=3, like_kafka=seed % 2 == 1)
     run(outage_with_deaths, seed, brokers=3)
     run(job_that_kills_its_workers, seed)
 
@@ -253,9 +311,56 @@ async def lost_locks_during_a_pause(office):
     assert [record.attempt for _, record in tried] == [1, 2, 3, 4, 5, 6]
 
 
+async def deployments_during_pauses(office):
+    await office.create()
+    await office.send(BAD)
+    office.hire(2, retry=Retry(duration=250, backoff=100, max_backoff=100))
+    tried = office.attempts[b"0"]
+    while len(tried) < 9 and not await office.letters():
+        await trio.sleep(10)
+        await office.deploy()
+    times = [round(at - tried[0][0]) for at, _ in tried]
+    if [record.attempt for _, record in tried] != [1, 2, 3, 4] or times[1] < 100 or not 250 <= times[-1] < 270:
+        raise Violation(f"the job has lost its history: its attempts are at {times}")
+
+
+async def restarts_during_a_pause(office):
+    await office.create()
+    await office.send(ENDLESS, SOUND)
+    office.hire()
+    for _ in range(7):
+        await trio.sleep(10)
+        for queue in office.workers:  # the broker releases the records of a connection that has closed
+            for connection in list(queue._taking.tasks._connections.values()):
+                connection.close("the network has failed")
+    await trio.sleep(10)
+    await all_but_one_are_done(office, 10)
+
+
+async def restart_during_long_jobs(office, concurrency=4):
+    """Without a free worker, the new deliveries arrive only after the jobs' end."""
+    await office.create()
+    office.seconds, office.patience = 100, 300
+    await office.send(SOUND, SOUND)
+    office.hire(concurrency=concurrency)
+    await until(lambda: len(office.at_work) == 2, 60, "the jobs have not begun")
+    await office.restart(office.cluster.brokers[0])
+    await office.finish(400)
+    if not office.twins and office.done.total() != 2:
+        raise Violation("a job that was done has run again")
+
+
+async def one_job_that_never_ends(office):
+    await office.create(partition_max_record_locks=100)
+    await office.send(ENDLESS, *[SOUND] * 300)
+    office.hire(concurrency=4)
+    await all_but_one_are_done(office, 25)
+
+
 async def killer_among_waiting_jobs(office):
     await office.create()
     await office.send(SOUND, KILLER)
+    await office.refuse_copies()
     office.hire(concurrency=4)
     await office.take_database_away(60)
     await office.finish(60)
@@ -322,6 +427,7 @@ async def group_that_cannot_get_a_dead_letter_topic(office):
     """A supervisor restarts the worker, through an outage that outlasts the policy many times."""
     await office.create_plain()
     await office.send(SOUND, SOUND, SOUND)
+    await office.refuse_copies()
     office.restarts_after = ConnectionError
     refusal = BrokerError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, LETTERS)
     with mock.patch("barnabas.client.queues.handover.add_dead_letter_topic", side_effect=refusal):

@@ -1,12 +1,14 @@
 """A queue does every sound job, and makes a dead letter of every bad one."""
 
 from contextvars import ContextVar
+from functools import partial
 
 import pytest
 import trio
 
 from barnabas.client import ConfigurationError, Retry, ShareConsumer
 from barnabas.client.background import Background
+from barnabas.client.queues.verdicts import FailedWith, Postponed
 from tests.simulation.client import jobs
 from tests.simulation.client.jobs import BAD, QUEUE, SOUND, run
 from tests.simulation.scripted.script import until
@@ -27,6 +29,10 @@ def test_a_job_that_kills_its_workers_takes_no_other_with_it(seed):
     [
         jobs.ten_minutes_without_the_database,
         jobs.lost_locks_during_a_pause,
+        jobs.deployments_during_pauses,
+        jobs.restarts_during_a_pause,
+        jobs.restart_during_long_jobs,
+        partial(jobs.restart_during_long_jobs, concurrency=2),
         jobs.killer_among_waiting_jobs,
         jobs.retries_for_hours,
         jobs.waiting_topic_that_refuses,
@@ -83,18 +89,28 @@ def test_a_cancellation_releases_the_waiting_jobs_at_once():
 def test_a_stuck_handler_keeps_no_suspect_waiting():
     async def story(office):
         async def handle(record):
-            if record.delivery_count < 4:
+            if record.offset == 1:
                 await trio.sleep_forever()
             done.set()
 
         await office.create()
         await office.send(SOUND)
-        done = trio.Event()
+        done, other = trio.Event(), ShareConsumer(office.shop.client, group=QUEUE, topics=QUEUE, prefetch=False)
+        async with other:
+            other.release(*await take(other, 1))
+            other.release(*await take(other, 1))
+            await take(other, 1)
+            await office.send(SOUND)
+            await stuck_beside(other, handle, done, office)
+
+    async def stuck_beside(other, handle, done, office):
         async with (
             ShareConsumer(office.shop.client, group=QUEUE, topics=QUEUE, max_processing_time=1) as queue,
             trio.open_nursery() as nursery,
         ):
             nursery.start_soon(lambda: queue.run(handle, concurrency=5))
+            await until(lambda: queue.statistics().records_in_progress, 20, "no job has begun")
+            await other._taking.tasks.close(5)
             await until(done.is_set, 150, "the job is not done")
             nursery.cancel_scope.cancel()
 
@@ -172,5 +188,69 @@ def test_health_follows_the_topic_the_handlers_and_the_broker():
             await office.shop.admin.delete_topics([QUEUE])
             await becomes("the topic jobs does not exist", 30)
         assert not queue.health()
+
+    run(story)
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_deployments_and_new_leaders_give_up_no_job(seed):
+    run(jobs.deployments_and_new_leaders, seed, brokers=3, like_kafka=seed == 1)
+
+
+@pytest.mark.parametrize("like_kafka", [False, True])
+def test_a_job_that_never_ends_holds_up_no_other_and_is_copied_only_if_it_would(like_kafka):
+    async def story(office):
+        await jobs.one_job_that_never_ends(office)
+        copies = len(await office.shop.read(QUEUE)) - len(office.jobs)
+        assert 1 <= copies <= 6 if like_kafka else copies == 0
+
+    run(story, like_kafka=like_kafka)
+
+
+@pytest.mark.parametrize("may_write", [True, False])
+def test_stop_gives_waiting_jobs_back_while_another_still_runs(may_write, caplog):
+    async def story(office):
+        async def handle(record):
+            if record.value == SOUND:
+                await may_end.wait()
+            raise ConnectionError
+
+        await office.create()
+        await office.send(BAD, SOUND)
+        if not may_write:
+            await office.refuse_copies()
+        may_end, how = trio.Event(), {"group": QUEUE, "topics": QUEUE}
+        async with ShareConsumer(office.shop.client, **how) as queue, trio.open_nursery() as nursery:
+            nursery.start_soon(partial(queue.run, handle, retry=Retry(backoff=600, max_backoff=600)))
+            await until(lambda: queue.statistics().records_in_progress == 2, 20, "the jobs have not begun")
+            queue.stop()
+            async with ShareConsumer(office.shop.client, **how) as other:
+                taken = await take(other, 1)
+                assert queue.health()
+                may_end.set()
+                taken += await take(other, 1)
+        count = 1 if may_write else 2
+        assert [(each.value, each.delivery_count) for each in taken] == [(BAD, count), (SOUND, count)]
+
+    run(story)
+    assert ("cannot be sent again, so it is released" in caplog.text) != may_write
+
+
+def test_a_postponed_job_has_not_failed_and_a_job_may_have_its_own_policy():
+    async def story(office):
+        async def handle(record):
+            seen.append((record.attempt, round(trio.current_time() - (seen[0][2] if seen else 0)), trio.current_time()))
+            if len(seen) <= 2:
+                raise Postponed(100)
+            raise FailedWith(KeyError(), Retry(attempts=2, backoff=10, max_backoff=10))
+
+        seen = []
+        await office.create()
+        await office.send(BAD)
+        async with ShareConsumer(office.shop.client, group=QUEUE, topics=QUEUE) as queue, Background() as nursery:
+            nursery.start_soon(partial(queue.run, handle, retry=Retry(attempts=1)))
+            [letter] = await office.finish(300)
+        assert [each[:2] for each in seen[1:]] == [(1, 100), (1, 200), (2, 210)]
+        assert jobs.read_failure(letter.headers).cause == "KeyError"
 
     run(story)

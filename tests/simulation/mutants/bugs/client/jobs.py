@@ -39,9 +39,23 @@ def _begin_with_the_oldest(original, jobs, now):
     return job
 
 
-def _bug(name, patch, story, promise=r"the sound job \S+ is not done", brokers=1, seed=1, **more):
+async def _copy_nothing(_running, _job, _otherwise):
+    pass
+
+
+def _adopt_nothing(original, jobs, now):
+    jobs._by_id.clear()
+    return original(jobs, now)
+
+
+def _bug(name, patch, story, promise=r"the sound job \S+ is not done", brokers=1, seed=1, like_kafka=False, **more):
     return Mutant(
-        name, (patch,), seed=seed, alone=partial(stories.run, story, brokers=brokers), promise=promise, **more
+        name,
+        (patch,),
+        seed=seed,
+        alone=partial(stories.run, story, brokers=brokers, like_kafka=like_kafka),
+        promise=promise,
+        **more,
     )
 
 
@@ -112,5 +126,43 @@ MUTANTS: Final = (
         Patch(running, "delay_for", nothing),
         stories.retries_for_hours,
         promise="a long pause stalls the partition",
+    ),
+    _bug(
+        "a worker that stops releases its waiting jobs",
+        Patch(running.Running, "_copy", _copy_nothing),
+        stories.deployments_and_new_leaders,
+        promise="is given up",
+        brokers=3,
+    ),
+    _bug(
+        "a job's copy has no history",
+        Patch(running, "read_resent", nothing),
+        stories.deployments_during_pauses,
+        promise="has lost its history",
+    ),
+    _bug(
+        "a waiting job loses its last deliveries with its connections",
+        Patch(Jobs, "_needs_copy", nothing),
+        stories.restarts_during_a_pause,
+        promise="is given up",
+    ),
+    _bug(
+        "a running job does not adopt its new delivery",
+        wrapped(Jobs, "_next_arrival", _adopt_nothing),
+        stories.restart_during_long_jobs,
+        promise="beside itself",
+    ),
+    _bug(
+        "a job that ends without its lock is forgotten",
+        Patch(Jobs, "done", nothing),
+        partial(stories.restart_during_long_jobs, concurrency=2),
+        promise="has run again",
+    ),
+    _bug(
+        "a waiting job fills Apache Kafka's window",
+        Patch(Jobs, "_needs_copy", Jobs.has_few_deliveries_left),
+        stories.one_job_that_never_ends,
+        promise="one job holds up",
+        like_kafka=True,
     ),
 )
