@@ -260,7 +260,8 @@ async def deployments_and_new_leaders(office):
         if rng.random() < 0.5:
             await office.restart(rng.choice(office.cluster.brokers))
     office.is_database_away = False
-    await office.send(*[SOUND] * 400)
+    for _ in range(40):
+        await office.send(*[SOUND] * 10)
     await all_but_one_are_done(office, 200)
 
 
@@ -352,7 +353,9 @@ async def restart_during_long_jobs(office, concurrency=4):
 
 async def one_job_that_never_ends(office):
     await office.create(partition_max_record_locks=100)
-    await office.send(ENDLESS, *[SOUND] * 300)
+    await office.send(ENDLESS)
+    for _ in range(30):  # the window takes in whole batches
+        await office.send(*[SOUND] * 10)
     office.hire(concurrency=4)
     await all_but_one_are_done(office, 25)
 

@@ -91,7 +91,7 @@ MUTANTS: Final = (
         wrapped(Jobs, "_next_suspect", _begin_with_the_oldest),
         stories.job_that_kills_its_workers,
         promise=_WITH_THE_KILLER,
-        seed=85,
+        seed=59,
     ),
     _bug(
         "a suspect runs beside a job that waits on its last delivery",
