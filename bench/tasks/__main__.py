@@ -67,7 +67,7 @@ def compare(sides: list[Side], meter: Meter, load: str, count: int) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=5, help="the turns of each side, for each load")
-    parser.add_argument("--conn-max-age", type=int, default=0, help="Django's setting, for both sides")
+    parser.add_argument("--lasting", action="store_true", help="let Celery keep its connections to the database")
     options = parser.parse_args()
     if sys.version_info < (3, 12) or postgres_server.missing() or not shutil.which("redis-server"):
         parser.error("this needs Python 3.12 or later, and the packages postgresql and redis-server")
@@ -75,7 +75,7 @@ def main() -> None:
         found = server.admin
         database = {"HOST": found.host, "PORT": found.port, "NAME": found.name, "USER": found.user}
         database |= {"PASSWORD": found.password, "OPTIONS": {"gssencmode": "disable"}}
-        database |= {"CONN_MAX_AGE": options.conn_max_age}
+        database |= {"CONN_MAX_AGE": None} if options.lasting else {}
         postmaster = int((server.directory / "data" / "postmaster.pid").read_text().split()[0])
         meter = Meter(stack.enter_context(found.connect()), postmaster)
         sides = [stack.enter_context(start(database)) for start in (with_barnabas, with_celery)]
