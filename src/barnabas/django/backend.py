@@ -88,7 +88,7 @@ class TaskBackend(BaseTaskBackend):
 
         Returns False if the task is running or has ended. Raises TaskResultDoesNotExist.
         """
-        return bool(self._row(result_id).cancel(self.config.result_ttl))
+        return bool(self._row(result_id).cancel())
 
     def run_again(self, result_id: str) -> bool:
         """Enqueue a task that has failed once more, with the same result. Returns False if it has not failed, or was

@@ -20,6 +20,7 @@ from math import ceil, inf
 from typing import Any, Final
 
 from asgiref.sync import async_to_sync
+from django import db
 from django.tasks import TaskContext, TaskResult
 from django.utils.json import normalize_json
 
@@ -37,7 +38,9 @@ class Call:
     row: StoredResult
     deadline: float = inf
     thread: int = field(default_factory=threading.get_ident)
+    began: float = field(default_factory=time.monotonic)
     must_be_told: bool = False
+    is_being_told: bool = False
 
 
 class Calls:
@@ -62,28 +65,16 @@ class Calls:
         finally:
             with self._lock:
                 self._calls.remove(call)
-                self._set_alarm()
 
     def run(self, call: Call, result: TaskResult, time_limit: float) -> str:
         """Returns the task's value as JSON."""
         task = result.task
         args = [TaskContext(task_result=result), *result.args] if task.takes_context else result.args
-        is_async = iscoroutinefunction(task.func)
         try:
-            try:
-                with self._lock:
-                    call.deadline, call.must_be_told = time.monotonic() + time_limit, not is_async
-                    self._set_alarm()
-                if is_async and time_limit < inf:
-                    value = async_to_sync(_within)(time_limit, task.func, args, result.kwargs)
-                else:
-                    value = task.call(*args, **result.kwargs)
-            finally:
-                with self._lock:
-                    if time_limit < inf:
-                        _raise_in(call.thread, None)
-                    call.deadline, call.must_be_told = inf, False
-                    self._set_alarm()
+            if time_limit == inf:
+                value = task.call(*args, **result.kwargs)
+            else:
+                value = self._run_limited(call, task, args, result.kwargs, time_limit)
         except Exception:
             raise
         except BaseException as error:  # it would end the worker, and then each other one
@@ -93,14 +84,40 @@ class Calls:
         except (TypeError, ValueError, RecursionError) as error:
             raise InvalidReturnValue(f"{task.module_path} has run, but its value is not JSON: {error}") from error
 
+    def _run_limited(self, call: Call, task: Any, args: list[Any], kwargs: dict[str, Any], seconds: float) -> Any:
+        """The exception may arrive anywhere until the inner `finally` has ended, so that part takes no lock."""
+        self._set_deadline(call, deadline := time.monotonic() + seconds)
+        try:
+            if iscoroutinefunction(task.func):
+                return async_to_sync(_within)(seconds, task.func, args, kwargs)
+            try:
+                call.must_be_told = True
+                return task.call(*args, **kwargs)
+            finally:
+                call.must_be_told = False
+                while call.is_being_told:
+                    time.sleep(0.001)
+                _raise_in(call.thread, None)
+        finally:
+            self._set_deadline(call, inf)
+            if time.monotonic() >= deadline:
+                db.connections.close_all()  # one may be in the middle of a query
+
+    def _set_deadline(self, call: Call, deadline: float) -> None:
+        with self._lock:
+            call.deadline = deadline
+            self._set_alarm()
+
     def enforce_limits(self) -> list[Call]:
         """Tell the tasks whose time is up. Returns those that have not ended in time after that."""
         now = time.monotonic()
         with self._lock:
             for call in self._calls:
+                call.is_being_told = True
                 if call.must_be_told and now >= call.deadline:
                     call.must_be_told, call.deadline = False, now
                     _raise_in(call.thread, TimeLimitExceeded)
+                call.is_being_told = False
             self._set_alarm()
             return [call for call in self._calls if now >= call.deadline + GRACE]
 

@@ -59,9 +59,8 @@ class Job(msgspec.Struct, frozen=True, dict=True):
 
     @staticmethod
     def decode(value: bytes | str | None) -> Job:
-        with suppress(
-            ValueError, RecursionError, msgspec.DecodeError
-        ):  # msgspec is faster, but refuses NaN and lone surrogates
+        """msgspec is faster, but refuses NaN and lone surrogates."""
+        with suppress(ValueError, RecursionError, msgspec.DecodeError):
             return msgspec.json.decode(value or "", type=Job)
         try:
             return msgspec.convert(json.loads(value or ""), Job)

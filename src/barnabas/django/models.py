@@ -19,6 +19,7 @@ from barnabas.django.errors import TaskCancelled
 from barnabas.django.jobs import Job, find_task, for_django
 
 _MAX_ERRORS: Final = 100
+_UNTIL_MET: Final = timedelta(days=3650)
 _Field = Any
 """Django has no types, and an instance has values in place of its fields."""
 
@@ -65,15 +66,15 @@ class StoredResult(models.Model):
         error = {"exception_class_path": f"{kind.__module__}.{kind.__qualname__}", "traceback": traceback}
         return json.dumps([*json.loads(self.errors), error][-_MAX_ERRORS:])
 
-    def cancel(self, ttl: timedelta) -> bool:
-        """The row must outlast the task's record, which may be delayed."""
+    def cancel(self) -> bool:
+        """The row must outlast the task's record, so it expires only after a worker has met that."""
         now = timezone.now()
         changed = self._if(TaskResultStatus.READY).update(
             status=TaskResultStatus.FAILED,
             is_cancelled=True,
             errors=self.with_error(TaskCancelled, "the task was cancelled"),
             finished_at=now,
-            expires_at=max(self.expires_at, now + ttl),
+            expires_at=now + _UNTIL_MET,
         )
         return bool(changed or self.is_cancelled)
 

@@ -16,6 +16,7 @@ from traceback import format_exception
 from typing import Any, Final, TypeVar
 
 from django import db
+from django.db.models import F, Q
 from django.tasks import TaskResultStatus
 from django.utils import timezone
 
@@ -54,6 +55,11 @@ class Results:
 
         return self._repeat(step, may_postpone=True)
 
+    def let_expire(self, row: StoredResult) -> None:
+        """The record of a cancelled task has arrived."""
+        expires_at = timezone.now() + self._config.result_ttl
+        self._repeat(lambda: own_rows().filter(id=row.id).update(expires_at=expires_at), may_postpone=True)
+
     def take_over(self, row: StoredResult) -> None:
         """Note that the worker of this RUNNING task has died. Raises Postponed unless it has."""
         errors = row.with_error(TaskInterrupted, "the task's worker has died")
@@ -64,18 +70,20 @@ class Results:
     def begin(self, row: StoredResult) -> None:
         """Lock the row for an attempt. Raises Postponed if another worker, or a cancellation, came first."""
         now, worker_ids = timezone.now(), json.dumps([*json.loads(row.worker_ids), self._worker_id])
-        unchanged = own_rows().filter(worker_ids__in=[row.worker_ids, worker_ids], is_cancelled=False)
-        times = {"started_at": row.started_at or now, "last_attempted_at": now}
-        if not self._store(unchanged, row, TaskResultStatus.RUNNING, worker_ids=worker_ids, **times):
+        free = (
+            Q(worker_ids=row.worker_ids) if row.locked_until is None else is_unlocked() & Q(worker_ids=row.worker_ids)
+        )
+        unchanged = own_rows().filter(free | Q(worker_ids=worker_ids), is_cancelled=False)
+        values = {"started_at": row.started_at or now, "last_attempted_at": now, "worker_ids": worker_ids}
+        lock = lock_for(self._config.worker_timeout)
+        if not self._store(unchanged, row, TaskResultStatus.RUNNING, lock, **values):
             raise Postponed(LOOK_AGAIN)
 
     def renew(self, ids: Collection[str]) -> None:
         """Keep the locks of the running tasks. It is called again soon, so it does not insist."""
         lock, expires_at = lock_for(self._config.worker_timeout), timezone.now() + self._config.result_ttl
         try:
-            own_rows().filter(id__in=ids, status=TaskResultStatus.RUNNING).update(
-                locked_until=lock, expires_at=expires_at
-            )
+            own_rows().filter(id__in=ids, locked_until__isnull=False).update(locked_until=lock, expires_at=expires_at)
         except db.Error as error:
             own_connection().close()
             _log.warning("cannot renew the locks of the running tasks now: %s", error)
@@ -91,11 +99,14 @@ class Results:
         self._store(own, row, TaskResultStatus.READY, errors=errors, deaths=MAX_DEATHS if is_last else row.deaths)
 
     def give_up(self, row: StoredResult, cause: str) -> bool:
-        """The task is a dead letter. Returns whether that is news. `cause` counts if no attempt has told its own."""
+        """The task is a dead letter. Returns whether that is news. `cause` counts if no attempt has told its own.
+
+        A broker may give up a task that still runs, so the lock stays.
+        """
         is_explained = row.status != TaskResultStatus.RUNNING and json.loads(row.errors)
         errors = row.errors if is_explained else row.with_error(TaskInterrupted, cause)
         unfinished = own_rows().filter(status__in=[TaskResultStatus.READY, TaskResultStatus.RUNNING])
-        return self._store(unfinished, row, TaskResultStatus.FAILED, errors=errors, deaths=0)
+        return self._store(unfinished, row, TaskResultStatus.FAILED, F("locked_until"), errors=errors, deaths=0)
 
     def delete_expired(self) -> None:
         try:
@@ -104,13 +115,12 @@ class Results:
             own_connection().close()
             _log.warning("cannot delete expired results now: %s", error)
 
-    def _store(self, among: Any, row: StoredResult, status: TaskResultStatus, **values: Any) -> bool:
+    def _store(self, among: Any, row: StoredResult, status: TaskResultStatus, lock: Any = None, **values: Any) -> bool:
         """Returns whether the row was among those."""
-        now, is_running = timezone.now(), status == TaskResultStatus.RUNNING
+        now = timezone.now()
         has_ended = status in (TaskResultStatus.SUCCESSFUL, TaskResultStatus.FAILED)
         values |= {"status": status, "expires_at": now + self._config.result_ttl}
         values |= {"finished_at": now if has_ended else None}
-        lock = lock_for(self._config.worker_timeout) if is_running else None
         if not self._repeat(lambda: among.filter(id=row.id).update(locked_until=lock, **values)):
             return False
         for name, value in values.items():

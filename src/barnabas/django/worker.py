@@ -96,7 +96,7 @@ class Worker:
                 group=topic,
                 topics=topic,
                 prefetch=False,  # a prefetched task would wait behind a slow one, while other workers are idle
-                max_processing_time=config.max_processing_time,
+                max_processing_time=inf,  # each new delivery of a long task would bring it closer to being given up
                 **config.security,
             )
             for topic in topics
@@ -146,7 +146,9 @@ class Worker:
         job = Job.decode(record.value)
         with self._turns.with_task(job.id):
             row = self._results.look_up(job)
-            if row.status == TaskResultStatus.SUCCESSFUL or row.is_cancelled:
+            if row.is_cancelled:
+                self._results.let_expire(row)
+            if row.is_cancelled or row.status == TaskResultStatus.SUCCESSFUL:
                 return
             if row.status == TaskResultStatus.RUNNING:
                 self._results.take_over(row)
@@ -221,7 +223,10 @@ class Worker:
 
     def _show_health(self) -> None:
         if self._probe is not None:
-            problems = "; ".join(str(health) for each in self._queues if not (health := each.health()))
+            found = [str(health) for each in self._queues if not (health := each.health())]
+            too_early = time.monotonic() - self._backend.config.max_processing_time
+            found += [f"task {call.row.id} is stuck" for call in self._calls.all if call.began < too_early]
+            problems = "; ".join(found)
             if not problems:
                 self._probe.touch()
             elif not self._problems:

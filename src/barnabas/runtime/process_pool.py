@@ -9,9 +9,9 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Final
 
 import trio
@@ -36,10 +36,16 @@ def supervise(commands: Sequence[Sequence[str]], report: Callable[[str], object]
 
 
 def stop_with_supervisor(stop: Callable[[], object]) -> None:
-    """A thread calls `stop` at the end of standard input, which comes when the supervisor closes it, or dies."""
+    """A thread calls `stop` at the end of standard input, which comes when the supervisor closes it, or dies.
+
+    The programs that this process starts get an empty input instead, or they would wait for that end too.
+    """
+    lifeline = os.dup(0)
+    with Path(os.devnull).open("rb") as nothing:
+        os.dup2(nothing.fileno(), 0)
 
     def watch() -> None:
-        os.read(sys.stdin.fileno(), 1)
+        os.read(lifeline, 1)
         stop()
 
     threading.Thread(target=watch, daemon=True).start()

@@ -185,10 +185,11 @@ class TestWithOneWorker:
         [(value, days)] = shop.sql(
             f"SELECT job, expires_at - now() FROM barnabas_storedresult WHERE id = '{result.id}'"
         )
-        assert days > timedelta(days=30)
+        assert days > timedelta(days=1000)  # whatever backlog is before its record
         with Producer(broker.bootstrap) as producer:  # as if its time had come
             producer.send("tasks.default", value.encode())
         broker.wait_for_group("tasks.default", timeout=SECONDS)
+        assert shop.sql("SELECT id FROM barnabas_storedresult WHERE is_cancelled AND expires_at < now() + '8 days'")
         result.refresh()
         assert (result.status, result.attempts, shop.notes("'cancelled'")) == ("FAILED", 0, [])
         assert [error.exception_class.__name__ for error in result.errors] == ["TaskCancelled"]
@@ -201,6 +202,20 @@ class TestWithOneWorker:
         assert not backend.cancel(result.id)
         gate.touch()
         assert (shop.finished(result).status, backend.cancel(result.id)) == ("SUCCESSFUL", False)
+
+    def test_a_task_that_is_given_up_while_it_runs_is_not_run_beside_itself(self, shop, broker, tmp_path):
+        from django.tasks import default_task_backend as backend
+
+        result = shop.tasks.wait_for.enqueue(str(gate := tmp_path / "gate"))
+        eventually(lambda: shop.notes(f"waiting for {gate}"))
+        [(job,)] = shop.sql(f"SELECT job FROM barnabas_storedresult WHERE id = '{result.id}'")
+        with Producer(broker.bootstrap) as producer:
+            producer.send("dlq.tasks.default", job.encode())
+        assert (shop.finished(result).status, backend.run_again(result.id)) == ("FAILED", True)
+        assert shop.sql(f"SELECT id FROM barnabas_storedresult WHERE id = '{result.id}' AND locked_until > now()")
+        gate.touch()
+        broker.wait_for_group("tasks.default", timeout=SECONDS)
+        assert (shop.finished(result).status, result.attempts) == ("SUCCESSFUL", 1)
 
     def test_the_admin_shows_a_traceback_and_runs_a_failed_task_again(self, shop):
         from django.contrib.auth.models import Permission, User

@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from barnabas.client.blocking import Producer
 from barnabas.testing import cluster, kafka
 from barnabas.testing.running import Kafka
 from tests.interop.django.test_backend import TASKS, record_of
@@ -164,7 +165,8 @@ def test_five_deployments_give_up_no_task_of_the_next_release(barnabas, postgres
 
     with running_shop(barnabas.bootstrap, postgres, retry={"backoff": 30}) as shop:
         call_command("create_task_queues")
-        barnabas.send("tasks.default", record_of(f"{TASKS}.new"))
+        with Producer(barnabas.bootstrap) as producer:
+            producer.send("tasks.default", record_of(f"{TASKS}.new"))
         query = "SELECT status, json_array_length(errors::json) FROM barnabas_storedresult"
         for count in range(1, 7):
             worker = shop.start_worker("--queue", "default")

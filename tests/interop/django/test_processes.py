@@ -33,7 +33,7 @@ def test_a_hanging_task_costs_its_process_but_no_other_task(barnabas, postgres, 
         ]
         [error] = hanging.errors
         assert (error.exception_class.__name__, "time.sleep(3600)" in error.traceback) == ("TimeLimitExceeded", True)
-        assert shop.finished(shop.tasks.process_id.enqueue()).return_value != shop.notes("hanging")[0][1]
+        assert shop.finished(shop.tasks.process_id.enqueue()).return_value != shop.notes(f"waiting for {gate}")[0][1]
         assert shop.stop_workers() == [0]
 
 

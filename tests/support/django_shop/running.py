@@ -27,7 +27,7 @@ class Shop:
 
     def start_worker(self, *arguments, **environment):
         command = [sys.executable, "-m", "django", "task_worker", *arguments]
-        self.workers.append(subprocess.Popen(command, env=os.environ | environment))
+        self.workers.append(subprocess.Popen(command, env=os.environ | environment, stdin=subprocess.DEVNULL))
         return self.workers[-1]
 
     def notes(self, text):

@@ -4,8 +4,10 @@ import asyncio
 import multiprocessing
 import os
 import signal
+import subprocess
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
 
 from django.dispatch import receiver
@@ -126,8 +128,9 @@ async def sleep_async():
 @task
 @task_options(time_limit=0.1)
 def hang():
-    note("hanging")
-    time.sleep(3600)
+    while True:
+        with suppress(TimeLimitExceeded):
+            time.sleep(3600)
 
 
 @task
@@ -148,6 +151,7 @@ def use_a_pool():
 
 @task
 def process_id():
+    subprocess.run(["cat"], check=True)  # it must find the end of its input
     return os.getpid()
 
 

@@ -14,7 +14,7 @@ from django.core.management.base import CommandError
 from django.tasks.exceptions import InvalidTask
 
 from barnabas import system
-from barnabas.client import BrokerError
+from barnabas.client import BrokerError, ClientError
 from barnabas.client.admin.queues import dead_letter_topic
 from barnabas.client.arguments import rules
 from barnabas.client.blocking import Admin
@@ -51,17 +51,23 @@ class Command(QueueCommand):
                 probe.touch()
         except (InvalidTask, OSError) as error:
             raise CommandError(error) from error
-        if number is not None:  # it may start during an outage, which must not end the others
+        if number is not None:
             stop_with_supervisor(worker.stop)
         else:
             _check_tables()
             _check_queues(backend, topics)
             if processes:
-                return self._supervise(processes)
+                self._supervise(processes)
+                return
         _stop_on_signals(worker)
         self.stdout.write(f"Worker {worker.id} runs the tasks of {', '.join(topics)}.")
         self.stdout.flush()
-        return worker.run()
+        try:
+            worker.run()
+        except ClientError as error:
+            if number is None or not error.retriable:
+                raise
+            self.stderr.write(f"Process {number} starts again: {error}")  # an outage must not end the others
 
     def _supervise(self, count: int) -> None:
         if not self._called_from_command_line or not system.IS_UNIX:
