@@ -163,7 +163,7 @@ def test_an_outage_of_the_database_is_no_attempt_of_a_task(barnabas, postgres_se
 def test_five_deployments_give_up_no_task_of_the_next_release(barnabas, postgres):
     from django.core.management import call_command
 
-    with running_shop(barnabas.bootstrap, postgres, retry={"backoff": 30}) as shop:
+    with running_shop(barnabas.bootstrap, postgres, retry={"backoff": 3, "max_backoff": 3}) as shop:
         call_command("create_task_queues")
         with Producer(barnabas.bootstrap) as producer:
             producer.send("tasks.default", record_of(f"{TASKS}.new"))
