@@ -68,6 +68,10 @@ class Handover:
         self._check_source(self._topic)
         return int(self._settings.get(_DELIVERY_LIMIT) or 0), int(self._settings.get(_WINDOW) or 0)
 
+    def is_queue(self, topic: str) -> bool:
+        """Whether `create_queue` has made the topic for this group. Any other may have readers who know no copies."""
+        return self._topic == dead_letter_topic(topic)
+
     async def has_window(self, broker: int) -> bool:
         """Whether finished records count against the limit on locks, as in Apache Kafka. True if that is unknown."""
         async with self._looking:

@@ -263,6 +263,8 @@ class Running:
         try:
             if not self._admit(job):
                 self._end(job, ACCEPT)
+            elif not self._handover.is_queue(job.record.topic):
+                history.may_be_copied = False
             elif is_stopped:
                 if (history.delivery_count and history.failures) or job.record.delivery_count > 1:
                     with trio.move_on_after(_TIMEOUT_AT_STOP):

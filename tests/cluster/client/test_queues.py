@@ -283,7 +283,7 @@ def test_an_outage_does_not_use_up_the_queue_and_stop_ends_the_pause(one, kind):
                 queue.stop()
             async with kinds.ShareConsumer(one.bootstrap, **named) as queue:
                 [again] = await take(queue, 1)
-        assert (tried, again.offset, again.value) == ([0, 1], 2, b"1")
+        assert (tried, again.offset, again.delivery_count) == ([0, 1], 1, 2)  # only a queue's topic gets copies
 
     kinds.run(kind, work)
 
