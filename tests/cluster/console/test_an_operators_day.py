@@ -99,9 +99,10 @@ def test_a_page_says_that_records_may_be_aborted(console, kafka):
         producer.begin_transaction()
         producer.send(topic, b"never")
         producer.abort_transaction()
-    page = console.get(path)
+    assert len(console.get(path).rows()) == 1
+    page = console.get(path, isolation="read_uncommitted")
     assert (len(page.rows()), "may be aborted" in page.text) == (2, True)
-    assert len(console.get(next(each for each in page.links if "read_committed" in each)).rows()) == 1
+    assert f'href="{path}">Show only committed records' in page.html
 
 
 def test_a_list_shows_line_ends_and_the_text_of_a_windowed_key(console, kafka):
