@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from barnabas.client.blocking import Producer
@@ -102,7 +104,7 @@ def test_a_page_says_that_records_may_be_aborted(console, kafka):
     assert len(console.get(path).rows()) == 1
     page = console.get(path, isolation="read_uncommitted")
     assert (len(page.rows()), "may be aborted" in page.text) == (2, True)
-    assert f'href="{path}">Show only committed records' in page.html
+    assert len(console.get(re.search(r'href="([^"]*)">Show only committed', page.html)[1]).rows()) == 1
 
 
 def test_a_list_shows_line_ends_and_the_text_of_a_windowed_key(console, kafka):
