@@ -121,7 +121,7 @@ class Failures:
         pause = attempts.failed(tp, original.offset, error, now)
         count = attempts.count(tp, original.offset)
         if pause is not None:
-            log_retry(original, error, count, f"trying again in {pause:.3g} s")
+            log_retry(original, error, count, f"trying again in {pause:.3g} s, while those behind it wait")
             return pause
         if self.topic is None:
             raise error

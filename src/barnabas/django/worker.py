@@ -6,6 +6,7 @@ dead-letter topics of its queues.
 
 from __future__ import annotations
 
+import json
 import logging
 import os
 import sys
@@ -23,6 +24,7 @@ from typing import Any, Final
 from django import db
 from django.dispatch import Signal
 from django.tasks import TaskResult, TaskResultStatus
+from django.tasks.base import TaskError
 from django.tasks.exceptions import InvalidTask
 from django.tasks.signals import task_finished, task_started
 from django.utils.crypto import get_random_string
@@ -153,8 +155,11 @@ class Worker:
             if row.status == TaskResultStatus.RUNNING:
                 self._results.take_over(row)
             if row.deaths >= MAX_DEATHS:
-                _log.error("task %s (%s) is given up, because it has ended its workers", job.task, job.id)
-                raise FailedWith(TaskInterrupted("the task has ended its workers"), Retry(attempts=1))
+                last = TaskError(**json.loads(row.errors)[-1])
+                _log.error("task %s (%s) is given up: %s", job.task, job.id, last.traceback)
+                has_hung = last.exception_class_path.endswith(TimeLimitExceeded.__name__)
+                error = TimeLimitExceeded("the task hung") if has_hung else TaskInterrupted("its workers have died")
+                raise FailedWith(error, Retry(attempts=1))
             with self._turns.turn(alone=row.deaths == MAX_DEATHS - 1):
                 self._results.begin(row)
                 if next(self._attempts) == self._max_tasks:

@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from barnabas.client.dead_letters.headers import read_failure
 from tests.support.django_shop.running import NEEDS_DJANGO_6, running_shop
 from tests.support.waiting import SECONDS, eventually
 
@@ -33,6 +34,8 @@ def test_a_hanging_task_costs_its_process_but_no_other_task(barnabas, postgres, 
         ]
         [error] = hanging.errors
         assert (error.exception_class.__name__, "time.sleep(3600)" in error.traceback) == ("TimeLimitExceeded", True)
+        [letter] = barnabas.records("dlq.tasks.default")
+        assert read_failure(letter.headers).cause.endswith("TimeLimitExceeded")
         assert shop.finished(shop.tasks.process_id.enqueue()).return_value != shop.notes(f"waiting for {gate}")[0][1]
         assert shop.stop_workers() == [0]
 
@@ -64,13 +67,15 @@ def test_a_signal_to_all_processes_lets_their_tasks_finish(barnabas, postgres, t
 def test_the_probe_is_not_touched_while_a_task_is_stuck(barnabas, postgres, tmp_path, capfd):
     with running_shop(barnabas.bootstrap, postgres, max_processing_time=1) as shop:
         create_queues()
+        (stale := tmp_path / "probe" / "process-3").parent.mkdir()
+        stale.touch()
         shop.start_worker("--probe", str(tmp_path / "probe"))
         stuck = shop.tasks.wait_for.enqueue(str(gate := tmp_path / "gate"))
         eventually(lambda: "the worker is not healthy" in capfd.readouterr().err)
         touched = (tmp_path / "probe" / "process-0").stat
         before = touched().st_mtime_ns
         shop.finished(shop.tasks.count_notes.using(run_after=timedelta(seconds=1)).enqueue(""))
-        assert touched().st_mtime_ns == before
+        assert (touched().st_mtime_ns, stale.exists()) == (before, False)
         gate.touch()
         eventually(lambda: touched().st_mtime_ns > before)
         assert (shop.finished(stuck).status, stuck.attempts) == ("SUCCESSFUL", 1)

@@ -160,7 +160,7 @@ async def test_giving_up_is_logged_and_counted_and_keeps_the_exception(cluster, 
     assert (failure.cause, failure.message) == ("ConnectionError", "no database")
     warnings = [each.getMessage() for each in caplog.records if each.levelno == logging.WARNING]
     assert [each.partition("; ")[2].splitlines()[0] for each in warnings] == [
-        "trying again in 0.5 s",
+        "trying again in 0.5 s, while those behind it wait",
         "it is now in dead",
     ]
     assert warnings[0].endswith(", in fail")

@@ -48,6 +48,8 @@ class Command(QueueCommand):
             worker = Worker(backend, topics, options["concurrency"], max_tasks=max_tasks, probe=probe)
             if probe:
                 probe.parent.mkdir(parents=True, exist_ok=True)
+                for stale in probe.parent.glob("process-[0-9]*") if number is None else ():
+                    stale.unlink()  # an earlier worker may have had more processes
                 probe.touch()
         except (InvalidTask, OSError) as error:
             raise CommandError(error) from error
