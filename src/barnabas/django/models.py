@@ -4,6 +4,9 @@ A log cannot be read by key, so results live in the project's database, which al
 alone says what must run: a worker makes a row again if it is missing.
 """
 
+# pyright: reportArgumentType=false
+# Django has no types, so pyright takes the type of a field's default from the default's own default.
+
 from __future__ import annotations
 
 import json

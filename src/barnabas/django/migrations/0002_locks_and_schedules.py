@@ -1,5 +1,8 @@
 """Adds locks and cancelling to results, and creates the table of periodic tasks."""
 
+# pyright: reportArgumentType=false
+# Django has no types, so pyright takes the type of a field's default from the default's own default.
+
 from django.db import migrations, models
 
 
