@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from barnabas.client.columns import Columns as Columns
     from barnabas.client.consumer.consumer import Consumer as Consumer
     from barnabas.client.consumer.fetcher import ConsumerRecord as ConsumerRecord
-    from barnabas.client.consumer.health import ConsumerHealth as ConsumerHealth
     from barnabas.client.dead_letters.policy import DeadLetters as DeadLetters
     from barnabas.client.dead_letters.retry import Retry as Retry
     from barnabas.client.deserializer import UndecodableRecord as UndecodableRecord
@@ -49,6 +48,7 @@ if TYPE_CHECKING:
     from barnabas.client.groups.membership import GroupMembership as GroupMembership
     from barnabas.client.groups.membership_types import GroupAssignment as GroupAssignment
     from barnabas.client.groups.membership_types import JoinedMember as JoinedMember
+    from barnabas.client.health import ConsumerHealth as ConsumerHealth
     from barnabas.client.producer.column_receipts import ColumnsMetadata as ColumnsMetadata
     from barnabas.client.producer.producer import Producer as Producer
     from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
@@ -73,7 +73,7 @@ _NAMES: Final = {
     "columns": "Columns",
     "consumer.consumer": "Consumer",
     "consumer.fetcher": "ConsumerRecord",
-    "consumer.health": "ConsumerHealth",
+    "health": "ConsumerHealth",
     "dead_letters.policy": "DeadLetters",
     "dead_letters.retry": "Retry",
     "deserializer": "UndecodableRecord",

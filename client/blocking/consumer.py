@@ -17,9 +17,9 @@ from barnabas.client.callers.frames import CallSite
 from barnabas.client.columns import Columns
 from barnabas.client.consumer.consumer import MAX_IN_COLUMNS, MAX_RECORDS, Traceable
 from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
-from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth
 from barnabas.client.errors import ClientClosed
 from barnabas.client.groups.member import Generation
+from barnabas.client.health import NOT_OPEN, ConsumerHealth
 from barnabas.client.positions import ConsumerRecord
 from barnabas.protocol.types import TopicPartition
 

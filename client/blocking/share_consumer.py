@@ -15,8 +15,8 @@ from barnabas.client.arguments import nouns
 from barnabas.client.arguments.rules import check_has_ended, optional, plain_function
 from barnabas.client.arguments.table import RETRY
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
-from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth
 from barnabas.client.dead_letters.retry import Retry
+from barnabas.client.health import NOT_OPEN, ConsumerHealth
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.queues.leases import ACCEPT, ShareRecord
 from barnabas.client.queues.running import Running

@@ -33,11 +33,11 @@ from barnabas.client.columns import Columns
 from barnabas.client.consumer.current_batch import YIELD_AFTER, CurrentBatch, OffsetsRefused, warn_of_doubt
 from barnabas.client.consumer.fetch_task import FetchConfig, FetchTask
 from barnabas.client.consumer.fetcher import Fetching, FetchingConfig, OffsetReset
-from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth, HealthCheck
 from barnabas.client.consumer.in_flight_records import Delivery, current_job
 from barnabas.client.consumer.loops import Batches, RecordLoop
 from barnabas.client.deserializer import AnyDeserializer, Deserializer, UndecodableRecord
 from barnabas.client.errors import ClientClosed, ConfigurationError, RecordsDropped, TimedOut
+from barnabas.client.health import NOT_OPEN, ConsumerHealth, HealthCheck
 from barnabas.client.offsets import OffsetSpec, list_offsets, required_offsets
 from barnabas.client.positions import UNKNOWN, ConsumerRecord, K, OffsetAndMetadata, Position, V, as_commits
 from barnabas.client.retries import next_round

@@ -35,7 +35,6 @@ from barnabas.client.consumer.group_config import GroupConfig as GroupConfig
 from barnabas.client.consumer.group_config import GroupProtocol as GroupProtocol
 from barnabas.client.consumer.group_config import RebalanceCallback as RebalanceCallback
 from barnabas.client.consumer.group_config import make_member
-from barnabas.client.consumer.health import Stall
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import (
     BrokerError,
@@ -60,6 +59,7 @@ from barnabas.client.groups.committed import (
 from barnabas.client.groups.member import AssignorCall, Generation, Member
 from barnabas.client.groups.session import GroupSession, TopicFilter
 from barnabas.client.groups.uncommitted_partitions import HandedOut
+from barnabas.client.health import Stall
 from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets, list_offsets
 from barnabas.client.positions import UNKNOWN
 from barnabas.client.retries import next_round, retry_pause

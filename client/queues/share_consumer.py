@@ -20,10 +20,10 @@ from barnabas.client.arguments.rules import handler as handler_rule
 from barnabas.client.background import Background
 from barnabas.client.callbacks import result_of
 from barnabas.client.cluster import Bootstrap, Cluster, cluster_for
-from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth, HealthCheck
 from barnabas.client.dead_letters.retry import Retry
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ConfigurationError
+from barnabas.client.health import NOT_OPEN, ConsumerHealth, HealthCheck
 from barnabas.client.positions import ConsumerRecord, K, V
 from barnabas.client.queues.acquiring import Acquiring, AcquiringConfig
 from barnabas.client.queues.handover import Handover
