@@ -24,7 +24,7 @@ def test_a_large_record_is_downloaded_whole(console, kafka):
 
 def test_a_topic_may_begin_with_a_dash(console, kafka):
     topic = new_topic(kafka.bootstrap, name="-dash")
-    write(kafka.bootstrap, topic, [dead_letter(new_topic(kafka.bootstrap), "KeyError", "value")])
-    for action in ("record-produce", "dead-letters-replay"):
-        [command] = console.preview(action, topic=topic).commands
+    write(kafka.bootstrap, topic, [dead_letter(source := new_topic(kafka.bootstrap), "KeyError", "value")])
+    for action, more in ("record-produce", {}), ("dead-letters-replay", {"source": source}):
+        [command] = console.preview(action, topic=topic, **more).commands
         assert command.endswith(f" -- {topic}")

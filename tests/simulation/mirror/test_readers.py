@@ -183,14 +183,14 @@ async def test_a_queue_is_named_until_it_is_copied_and_then_keeps_its_backlog(so
     await linked(source, target, b"done", b"waiting")
     await place_groups(source, 1)
     await source.admin(
-        lambda admin: admin.alter_configs(GROUP, {"workers": {"share.isolation.level": "read_committed"}})
+        lambda admin: admin.alter_configs(GROUP, {"workers": {"share.isolation.level": "read_uncommitted"}})
     )
     with pytest.raises(ending.NotReady, match=r"group readers reads t .* group workers reads t"):
         await promote(target)
     await target.alter_link(groups=[".*"])
     await promote(target)
     assert await work(target, b"waiting") == [b"waiting"]
-    assert dict(target.image.configs.of(GROUP, "workers")) == {"share.isolation.level": "read_committed"}
+    assert dict(target.image.configs.of(GROUP, "workers")) == {"share.isolation.level": "read_uncommitted"}
 
 
 @in_two_clusters(settings=_QUEUES)
