@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from django.apps import apps
 from django.core import checks
-from django.tasks import Task, TaskResult
+from django.tasks import Task, TaskResult, TaskResultStatus
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import InvalidTask, InvalidTaskBackend, TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
@@ -95,13 +95,10 @@ class TaskBackend(BaseTaskBackend):
         cancelled. Raises TaskResultDoesNotExist and ClientError.
         """
         row = self._row(result_id)
-        if not row.reopen(self.config.result_ttl):
+        if row.status != TaskResultStatus.FAILED or row.is_cancelled:
             return False
-        try:
-            self.send(Job.decode(row.job))
-        except ClientError:
-            row.undo_reopen()
-            raise
+        self.send(Job.decode(row.job))  # first, or a crash would leave a READY result without a record
+        row.reopen(self.config.result_ttl)
         return True
 
     def send(self, job: Job) -> None:

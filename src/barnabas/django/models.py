@@ -81,13 +81,10 @@ class StoredResult(models.Model):
         )
         return bool(changed or self.is_cancelled)
 
-    def reopen(self, ttl: timedelta) -> bool:
-        """Make a FAILED result READY."""
-        failed = self._if(TaskResultStatus.FAILED).filter(is_cancelled=False)
-        return bool(failed.update(status=TaskResultStatus.READY, finished_at=None, expires_at=timezone.now() + ttl))
-
-    def undo_reopen(self) -> None:
-        self._if(TaskResultStatus.READY).update(status=TaskResultStatus.FAILED, finished_at=self.finished_at)
+    def reopen(self, ttl: timedelta) -> None:
+        """Make a FAILED result READY, unless a worker has been quicker."""
+        untouched = self._if(TaskResultStatus.FAILED).filter(worker_ids=self.worker_ids, finished_at=self.finished_at)
+        untouched.update(status=TaskResultStatus.READY, finished_at=None, expires_at=timezone.now() + ttl)
 
     def _if(self, status: TaskResultStatus) -> Any:
         return self.rows().filter(id=self.id, status=status)

@@ -109,3 +109,20 @@ async def test_a_queues_own_dead_letters_are_replayed_without_naming_their_sourc
             while not (survey := await survey_dead_letters(admin, "dlq.alice.jobs")).count:
                 pass
         assert (await replay_dead_letters(admin, survey)).sent == {"alice.jobs": 1}
+
+
+async def test_reading_a_topic_does_not_let_a_team_forge_records_into_it(bootstrap):
+    async with Admin(bootstrap, **as_user("admin")) as admin, Producer(admin.cluster) as producer:
+        await admin.create_topics({"prices": 1})
+        await producer.send("prices", b"true")
+        assert not any((await admin.create_acls([Acl("topic", "prices", "User:alice", "read")])).values())
+        async with Admin(bootstrap, **as_user("alice")) as alice, Producer(alice.cluster) as forger:
+            await alice.create_queue("alice.watch", partitions=1)
+            async with ShareConsumer(alice.cluster, group="alice.watch", topics="prices") as queue:
+                assert await queue.read(1, SECONDS)
+            facts = {"topic": "prices", "partition": "0", "offset": "0", "connector.name": "alice.watch"}
+            headers = {f"__connect.errors.{key}": value for key, value in facts.items()}
+            await forger.send("dlq.alice.watch", b"forged", headers=headers)
+        with pytest.raises(OperationError, match="--source prices"):
+            await replay_dead_letters(admin, await survey_dead_letters(admin, "dlq.alice.watch"))
+        assert await values(admin, "prices") == [b"true"]

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from typing import Final
 
 from barnabas.client.admin import GROUP, Admin, ShareOffset
-from barnabas.client.admin.queues import DEAD_LETTER_TOPIC
+from barnabas.client.admin.queues import DEAD_LETTER_TOPIC, dead_letter_topic
 from barnabas.client.admin.share_groups import offsets_of_share_groups
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.operations.dead_letters.survey import DeadLetterSurvey
@@ -31,9 +31,10 @@ async def check_sources(admin: Admin, survey: DeadLetterSurvey, to: str | None) 
     if not doubtful:
         return
     groups = {each.group for each in survey.causes if each.group and len(each.group) <= _LONGEST_GROUP}
-    doubtful -= await _read_by_queues(admin, groups, survey.topic)
+    read = await _read_by_queues(admin, groups, survey.topic)
+    doubtful -= {source for source in read if dead_letter_topic(source) == survey.topic}  # reading alone is no right
     if doubtful and groups and await _has_no_acls(admin):
-        doubtful -= await _read_by_consumers(admin, groups)
+        doubtful -= read | await _read_by_consumers(admin, groups)
     if doubtful:
         options = {"--source": min(doubtful), "--cause": survey.cause, "--to": to}
         words = [word for name, value in options.items() if value is not None for word in (name, value)]
