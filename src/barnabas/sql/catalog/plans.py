@@ -14,6 +14,7 @@ from typing import Final, Literal
 import msgspec
 
 from barnabas.sql.catalog.sources import EventTime, KeyWindow, Source
+from barnabas.sql.dialect import DIALECTS, Dialect, DialectName
 from barnabas.sql.formats import Format
 from barnabas.sql.language.expressions import Expression
 from barnabas.sql.types import Field, SqlType
@@ -193,6 +194,12 @@ class QueryPlan(msgspec.Struct, frozen=True):
     sql: str = ""
     is_insert: bool = False
     version: int = PLAN_VERSION
+    dialect_name: DialectName = "ksqldb"
+    """A stored plan without one has ksqlDB's types in its state and its topics."""
+
+    @property
+    def dialect(self) -> Dialect:
+        return DIALECTS[self.dialect_name]
 
     @property
     def sources(self) -> tuple[Source, ...]:

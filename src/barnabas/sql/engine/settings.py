@@ -14,6 +14,7 @@ from barnabas.client.security import SecuritySettings
 from barnabas.java import regexes
 from barnabas.schemas.change_headers import NO_SECRET, Seals
 from barnabas.service.settings import parse
+from barnabas.sql.dialect import DIALECT, DIALECTS
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.types.inexact import INEXACT
 
@@ -91,6 +92,9 @@ _INTERNAL_TOPICS: Final = "__.*,_barnabas-.*,_confluent.*,_schemas,connect-confi
 
 SETTINGS: Final = {
     "ksql.service.id": Setting("default_", _TOPIC_PART, "Servers with the same id share their statements and work."),
+    DIALECT: Setting(
+        "standard", _one_of(*DIALECTS), "With `ksqldb`, a new query gives ksqlDB's results, also the wrong ones.", True
+    ),
     "ksql.internal.topic.replicas": Setting(
         "", _replicas, "The replicas of internal topics. By default three, or fewer in a smaller cluster."
     ),

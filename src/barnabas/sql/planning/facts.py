@@ -7,6 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
+from barnabas.sql.dialect import DIALECT
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import Format
 from barnabas.sql.formats.layouts import Path
@@ -15,6 +16,7 @@ from barnabas.sql.types import Field
 SILENCE: Final = "barnabas.sql.close.after.silence.ms"
 LOADS_FIRST: Final = "barnabas.sql.load.tables.first"
 PROPERTIES: Final = {
+    DIALECT: "standard",
     "ksql.persistence.default.format.key": "KAFKA",
     "ksql.persistence.default.format.value": "",
     "ksql.persistence.wrap.single.values": "",
