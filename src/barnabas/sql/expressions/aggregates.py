@@ -9,6 +9,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
+from barnabas.sql.dialect import KSQLDB, Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions.compiler import Compiler, located
 from barnabas.sql.expressions.emitter import Code, Emitter, Report, guards_of, indented, present_and
@@ -52,10 +53,10 @@ class _Compiled(msgspec.Struct, frozen=True):
 
 
 def compile_aggregates(
-    calls: Sequence[Call], columns: Sequence[Field], report: Report, *, merges: bool = True
+    calls: Sequence[Call], columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB, *, merges: bool = True
 ) -> Aggregates:
     """Without `merges`, which only session windows need, equal rows always give equal states."""
-    source = Source(report)
+    source = Source(report, dialect)
     out = source.out
     variables, loads = variables_for(calls, columns)
     compiled = []

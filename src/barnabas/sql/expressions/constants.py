@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from barnabas.sql.dialect import KSQLDB, Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions.compiler import located
 from barnabas.sql.expressions.conversions import literal_as
@@ -12,7 +13,7 @@ from barnabas.sql.language.expressions import ArrayConstructor, Expression, MapC
 from barnabas.sql.types import ArrayType, MapType, SqlType, StructType
 
 
-def constant_value(expression: Expression, type: SqlType) -> Any:
+def constant_value(expression: Expression, type: SqlType, dialect: Dialect = KSQLDB) -> Any:
     """The value in the given type, by the rules for literals.
 
     Raises:
@@ -21,23 +22,28 @@ def constant_value(expression: Expression, type: SqlType) -> Any:
     with located(expression):
         match expression, type:
             case ArrayConstructor(items), ArrayType():
-                return [constant_value(item, type.item) for item in items]
+                return [constant_value(item, type.item, dialect) for item in items]
             case MapConstructor(entries), MapType():
-                return {constant_value(key, type.key): constant_value(value, type.value) for key, value in entries}
+                return {
+                    constant_value(key, type.key, dialect): constant_value(value, type.value, dialect)
+                    for key, value in entries
+                }
             case StructConstructor(), StructType():
-                return _struct(expression, type)
+                return _struct(expression, type, dialect)
             case _:
-                return literal_as(compile_value(expression, (), _refuse)(()), type_of(expression, ()), type)
+                return literal_as(
+                    compile_value(expression, (), _refuse, dialect)(()), type_of(expression, (), dialect), type
+                )
 
 
-def _struct(expression: StructConstructor, type: StructType) -> dict[str, Any]:
+def _struct(expression: StructConstructor, type: StructType, dialect: Dialect) -> dict[str, Any]:
     """As in a CAST, a field that the type lacks is left out."""
     struct: dict[str, Any] = {}
     names = [field.name for field in type.fields]
     for name, value in expression.fields:
         if name in struct:
             raise SqlError(f"A struct has two fields named {name}.")
-        struct[name] = constant_value(value, type.type_of(name) or type_of(value, ()))
+        struct[name] = constant_value(value, type.type_of(name) or type_of(value, (), dialect), dialect)
     return {name: struct.get(name) for name in names}
 
 

@@ -15,6 +15,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import OutOfTime, SqlError
 from barnabas.sql.language.expressions import Expression
 from barnabas.sql.language.printing import to_sql
@@ -75,7 +76,8 @@ def indented(lines: Iterable[str]) -> list[str]:
 
 
 class Emitter:
-    def __init__(self, report: Report, row: str = "row") -> None:
+    def __init__(self, report: Report, dialect: Dialect, row: str = "row") -> None:
+        self.dialect = dialect
         self.namespace: dict[str, Any] = {}
         self.lines: list[str] = []
         self.row = row

@@ -8,6 +8,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
+from barnabas.sql.dialect import KSQLDB, Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions.compiler import Compiler
 from barnabas.sql.expressions.emitter import Emitter, Report, Variable
@@ -34,14 +35,14 @@ def variables_for(expressions: Iterable[Expression], columns: Sequence[Field]) -
     return variables, lines
 
 
-def type_of(expression: Expression, columns: Sequence[Field]) -> SqlType:
+def type_of(expression: Expression, columns: Sequence[Field], dialect: Dialect = KSQLDB) -> SqlType:
     """Checks an expression, which may call aggregate and table functions. Only a bare NULL has the type NULL.
 
     Raises:
         SqlError: The expression is wrong.
     """
     variables, _ = variables_for([], columns)
-    type = Compiler(Emitter(never_called), variables, checks_only=True).code(expression).type
+    type = Compiler(Emitter(never_called, dialect), variables, checks_only=True).code(expression).type
     if type != NULL and contains(type, lambda part: part == NULL):
         advice = "Give it a value that is not NULL, or use CAST."
         raise SqlError(f"The type of {to_sql(expression)} is not known. {advice}", expression.position)
@@ -52,8 +53,10 @@ def _function(source: Source, lines: Iterable[str]) -> Any:
     return source.build(["def evaluate(row):", *(f" {line}" for line in lines)], "evaluate")
 
 
-def compile_value(expression: Expression, columns: Sequence[Field], report: Report) -> Callable[[Row], Any]:
-    source = Source(report)
+def compile_value(
+    expression: Expression, columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB
+) -> Callable[[Row], Any]:
+    source = Source(report, dialect)
     variables, lines = variables_for([expression], columns)
     lines += source.assign("value", expression, variables)
     function: Callable[[Row], Any] = _function(source, [*lines, "return value"])
@@ -61,17 +64,19 @@ def compile_value(expression: Expression, columns: Sequence[Field], report: Repo
 
 
 def compile_row(
-    expressions: Sequence[Expression], columns: Sequence[Field], report: Report
+    expressions: Sequence[Expression], columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB
 ) -> Callable[[Row], list[Any]]:
-    source = Source(report)
+    source = Source(report, dialect)
     variables, source.out.lines = variables_for(expressions, columns)
     values = ", ".join(Compiler(source.out, variables).code(expression).nullable for expression in expressions)
     function: Callable[[Row], list[Any]] = _function(source, [*source.out.lines, f"return [{values}]"])
     return function
 
 
-def compile_filter(expression: Expression, columns: Sequence[Field], report: Report) -> Callable[[Row], bool]:
-    source = Source(report)
+def compile_filter(
+    expression: Expression, columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB
+) -> Callable[[Row], bool]:
+    source = Source(report, dialect)
     variables, lines = variables_for([expression], columns)
     lines += source.condition("passes", expression, variables)
     function: Callable[[Row], bool] = _function(source, [*lines, "return passes"])
@@ -84,8 +89,10 @@ class TableFunctions(msgspec.Struct, frozen=True):
     """The results of all calls side by side. A call with fewer results than another is filled up with nulls."""
 
 
-def compile_table_functions(calls: Sequence[Call], columns: Sequence[Field], report: Report) -> TableFunctions:
-    source = Source(report)
+def compile_table_functions(
+    calls: Sequence[Call], columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB
+) -> TableFunctions:
+    source = Source(report, dialect)
     out = source.out
     variables, out.lines = variables_for(calls, columns)
     results = [out.attempt(Compiler(out, variables).resolve(call).call(out), call) for call in calls]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from barnabas.sql.dialect import KSQLDB, Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions.compiler import Compiler
 from barnabas.sql.expressions.emitter import Emitter, Report, Variable
@@ -15,9 +16,11 @@ from barnabas.sql.types import BOOLEAN, NULL
 class Source:
     """Its own names start with an underscore, so the caller's must not. The lines that it gives start unindented."""
 
-    def __init__(self, report: Report, row: str = "row") -> None:
+    def __init__(self, report: Report, dialect: Dialect = KSQLDB, row: str = "row") -> None:
         """After a failure, `report` gets the value of the Python text `row`."""
-        self.out = Emitter(report, row)
+        if isinstance(dialect, str):
+            dialect, row = KSQLDB, dialect
+        self.out = Emitter(report, dialect, row)
 
     def constant(self, value: object) -> str:
         """The name under which the code can use a value."""
