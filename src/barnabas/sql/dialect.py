@@ -19,7 +19,28 @@ class Dialect(msgspec.Struct, frozen=True):
 
     # Expressions and functions
 
+    propagates_nulls: bool = True
+    """A test of NULL is NULL, and so is `+` with a NULL string. In ksqlDB the test is false, and a lambda fails."""
+    has_standard_values: bool = True
+    """Casts round, doubles fail where they have no result, NaN is the largest number, and bytes have no sign. In ksqlDB
+    all that is as in Java."""
+    has_standard_functions: bool = True
+    """A call gets the signatures that follow PostgreSQL, where a function has two sets. A limit fails, and never cuts."""
+
     # Groups, joins and starts
+
+    has_standard_keys: bool = True
+    """NULL is a group, which a table's key can hold and no join matches, and -0.0 is the key 0.0. ksqlDB skips a row
+    whose group is NULL."""
+    drops_empty_groups: bool = True
+    """A group of a table goes with its last row. In ksqlDB it keeps a result, such as 0."""
+    has_standard_outer_joins: bool = True
+    """A row is unmatched only when no partner can still come, and its partner's key column is then NULL. Without a
+    GRACE PERIOD, ksqlDB reports it at once."""
+    waits_for_disorder: bool = True
+    """A final result without a GRACE PERIOD waits a minute. For a short window, ksqlDB's dialect hardly waits."""
+    reads_null_values: bool = True
+    """A stream's record without a value is a row of NULLs. In ksqlDB it is no row."""
 
     # Reading records
 
