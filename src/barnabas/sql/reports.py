@@ -87,8 +87,19 @@ def _sources(sources: Iterable[Mapping[str, Any]]) -> Table:
     return _table(sources, name="Name", topic="Topic", **titles)
 
 
-def _queries(queries: Iterable[Mapping[str, Any]]) -> Table:
-    return _table(queries, id="Query", queryType="Type", state="State", sinks="Writes to", queryString="Statement")
+def _queries(queries: Sequence[Mapping[str, Any]]) -> Iterator[Block]:
+    yield _table(queries, id="Query", queryType="Type", state="State", sinks="Writes to", queryString="Statement")
+    yield from (_stop(it["id"], it["stop"]) for it in queries if it.get("stop"))
+
+
+def _stop(id: str, stop: Mapping[str, Any]) -> str:
+    lines = [
+        f"{id} has stopped at {stop['place']}.",
+        _facts(stop, "reason", "key", "value"),
+        stop["skip"] and f"To skip this record: {stop['skip']}",
+        f"To send all such records to a topic: {stop['deadLetters']}",
+    ]
+    return "\n".join(filter(None, lines))
 
 
 def _topics(entity: Entity) -> Iterator[Block]:
@@ -108,7 +119,7 @@ def _source(found: Mapping[str, Any]) -> Iterator[Block]:
     yield _facts(found, "partitions", "replication", "statement", "sourceConstraints", "statistics", "errorStats")
     for name, title in ("writeQueries", "Queries that write to it:"), ("readQueries", "Queries that read it:"):
         if found.get(name):
-            yield from (title, _queries(found[name]))
+            yield from (title, *_queries(found[name]))
     yield from _progress(found)
     for group in found.get("queryOffsetSummaries") or ():
         offsets = [
@@ -141,9 +152,13 @@ def _progress(found: Mapping[str, Any]) -> Iterator[Block]:
 
 def _query(found: Mapping[str, Any]) -> Iterator[Block]:
     yield _facts(found, "id", "queryType", "state", "statementText", "sources", "sinks", "overriddenProperties")
+    if more := _facts(found, "deadLetterTopic", "skippedRecords"):
+        yield more
     yield _columns(found["fields"])
     yield from (f"{_title(name)}:\n{found[name].rstrip()}" for name in ("executionPlan", "topology") if found.get(name))
     yield from _progress(found)
+    if found.get("stop"):
+        yield _stop(found["id"], found["stop"])
 
 
 def _connector(entity: Entity) -> Iterator[Block]:
@@ -177,7 +192,7 @@ _BY_TYPE: Final[Mapping[str, Callable[[Entity], Iterable[Block]]]] = {
     "drop_connector": lambda entity: [f"Dropped the connector {entity['connectorName']}."],
     "streams": lambda entity: [_sources(entity["streams"])],
     "tables": lambda entity: [_sources(entity["tables"])],
-    "queries": lambda entity: [_queries(entity["queries"])],
+    "queries": lambda entity: _queries(entity["queries"]),
     "kafka_topics": _topics,
     "kafka_topics_extended": _topics,
     "sourceDescription": lambda entity: _source(entity["sourceDescription"]),

@@ -1,7 +1,8 @@
 """Orders arrive, and two operators create, pause and drop queries at any server, while the servers meet faults.
+Some records are no orders. They stop the queries, and the operators paste what SHOW QUERIES offers.
 
 In the end all servers must have one catalog, with every statement that was confirmed. Every query must have written
-each of its orders once, and nothing may be left of those that were dropped.
+each of its orders once and given up only what it was told to. Nothing may be left of those that were dropped.
 """
 
 import json
@@ -25,6 +26,7 @@ _PRODUCTS = [f"product-{number}" for number in range(6)]
 _ORDERS = "CREATE STREAM orders (product STRING KEY, n INT) WITH (kafka_topic='orders', value_format='JSON');"
 _TOTALS = "CREATE TABLE totals AS SELECT product, COUNT(*) AS orders, SUM(n) AS total FROM orders GROUP BY product;"
 _COPY = "CREATE STREAM {} WITH (kafka_topic='{}', partitions=1) AS SELECT * FROM orders;"
+_LATEST = "SET 'auto.offset.reset'='latest';"
 
 
 class Shop:
@@ -38,6 +40,8 @@ class Shop:
         """Each statement's text and number."""
         self.copies = {}
         """By topic, the numbers between which its first order lies."""
+        self.spoilt = []
+        """The partition, offset and value of each record that no query can read."""
         self._producer = producer
         self._topics = count()
 
@@ -46,8 +50,32 @@ class Shop:
         await self._producer.send("orders", b'{"n": %d}' % number, key=product.encode())
         self.orders[number] = product
 
+    async def spoil(self):
+        value = b'{"n": %d.5}' % len(self.spoilt)
+        sent = await self._producer.send("orders", value, key=self.rng.choice(_PRODUCTS).encode())
+        self.spoilt.append((sent.partition, sent.offset, value))
+
+    async def mend(self, host):
+        """Returns whether a query has stopped there."""
+        listed = await host.ask(lambda sql: sql.run("SHOW QUERIES;")) or {"queries": []}
+        stops = [query["stop"] for query in listed["queries"] if "stop" in query]
+        for stop in stops:
+            assert stop["value"].endswith(".5}"), f"a good record has stopped a query: {stop}"
+            await self.execute(self.rng.choice(self.hosts), stop[self.rng.choice(["skip", "skip", "deadLetters"])])
+        return bool(stops)
+
+    async def keep_spoiling(self):
+        while not self.is_closed:
+            await trio.sleep(self.rng.uniform(2, 8))
+            await self.spoil()
+
+    async def keep_mending(self):
+        while not self.is_closed:
+            await self.mend(self.rng.choice(self.hosts))
+            await trio.sleep(0.5)
+
     async def execute(self, host, text):
-        result = await host.ask(lambda sql: sql.run(text))
+        result = await host.ask(lambda sql: sql.run(_LATEST + text))
         if result is not None:
             self.confirmed.append((text, result["commandSequenceNumber"]))
         return result
@@ -102,12 +130,22 @@ class Shop:
             sums[product] += number
         return sorted((product, orders, sums[product]) for product, orders in Counter(self.orders.values()).items())
 
-    async def copied(self, topic):
+    async def values_of(self, topic):
         if (await self.client.refresh([topic])).topics[topic].error:
             return []
         async with Consumer(self.client, isolation_level="read_committed") as consumer:
             await consumer.assign({(topic, 0): "earliest"}, stop_at_end=True)
-            return sorted([json.loads(record.value)["N"] async for record in consumer])
+            return [record.value async for record in consumer]
+
+    async def copied(self, topic):
+        return sorted(json.loads(value)["N"] for value in await self.values_of(topic))
+
+    async def _unaccounted(self, query):
+        """The bad records that were neither skipped by a statement, nor are dead letters."""
+        remedy = query.launch.remedy
+        letters = await self.values_of(remedy.dead_letters) if remedy.dead_letters else []
+        assert len(set(letters)) == len(letters), f"{remedy.dead_letters} has a record twice: {letters}"
+        return [it for *at, it in self.spoilt if ("orders", *at) not in remedy.skipped and it not in letters]
 
     async def settle(self):
         end = trio.current_time() + TIMEOUT
@@ -125,6 +163,12 @@ class Shop:
         if any(query.is_paused for query in state.queries.values()):
             await self.execute(self.hosts[0], "RESUME ALL;")
             return "a query is paused"
+        if any([await self.mend(host) for host in self.hosts]):
+            return "a query has stopped"
+        if lost := await self._unaccounted(
+            next(it for it in state.queries.values() if it.plan.target.name == "TOTALS")
+        ):
+            return f"the totals have passed over {lost} unasked"
         for host in self.hosts:
             if sorted(got := await host.ask(lambda sql: sql.rows("SELECT * FROM totals;")) or []) != self.totals():
                 return f"{host.name} has the totals {got}, not {self.totals()}"
@@ -204,6 +248,8 @@ async def _story(cluster, client, seconds):
         async with trio.open_nursery() as users:
             for work in (shop.keep_ordering, shop.keep_pulling, shop.keep_operating, shop.keep_operating):
                 users.start_soon(work)
+            users.start_soon(shop.keep_spoiling)
+            users.start_soon(shop.keep_mending)
             with trio.move_on_after(seconds):
                 async with trio.open_nursery() as troubles:
                     for host in shop.hosts:
@@ -247,6 +293,22 @@ async def _all_die_during_a_drop(cluster, client):
         await shop.settle()
 
 
+async def _stops_and_goes_on(cluster, client):
+    async with _shop(cluster, client, 2) as shop:
+        for _ in range(4):
+            for work in (shop.order, shop.spoil, shop.order):
+                await work()
+        await trio.sleep(10 * faults.SESSION)
+        runs = [run for host in shop.hosts for run in host.engine.context.supervisor.runs.values()]
+        assert not any(run.restarts for run in runs), "a stopped query starts again unasked"
+        await shop.settle()
+        for host in shop.hosts:
+            host.kill()
+        await shop.spoil()
+        await shop.order()
+        await shop.settle()
+
+
 async def _standby_answers(cluster, client):
     async with _shop(cluster, client, 2, {"ksql.streams.num.standby.replicas": 1}) as shop:
         one, other = shop.hosts
@@ -262,6 +324,7 @@ async def _standby_answers(cluster, client):
         assert await shop.look_up(one, "nothing") is None, "a standby answers, although nobody has allowed that"
 
 
+a_query_stops_and_goes_on = partial(_play, story=_stops_and_goes_on)
 a_server_misses_a_drop = partial(_play, story=_misses_a_drop)
 all_servers_die_during_a_drop = partial(_play, story=_all_die_during_a_drop)
 a_standby_answers_for_a_dead_owner = partial(_play, story=_standby_answers)

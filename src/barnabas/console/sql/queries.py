@@ -58,7 +58,9 @@ async def query_page(visit: Visit, id: str) -> Response:
     entities: list[Any] = await server.execute(f"EXPLAIN {quote(id)};")
     if visit.console.settings.withholds:
         for entity in entities:
-            entity.get("queryDescription", {}).pop("queryErrors", None)
+            described = entity.get("queryDescription", {})
+            described.pop("queryErrors", None)
+            described["stop"] = described.get("stop") and described["stop"] | dict.fromkeys(("reason", "key", "value"))
     return visit.render("sql/query.html", query=query, blocks=[block for each in entities for block in blocks_of(each)])
 
 

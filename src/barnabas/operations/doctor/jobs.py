@@ -43,14 +43,16 @@ def table_out_of_sync(connector: str, problem: str, command: str = "") -> Findin
     )
 
 
-def failed_query(name: str, problem: str) -> Finding:
+def failed_query(name: str, problem: str, statement: str = "") -> Finding:
+    """The `statement` gets it past a record."""
+    explain = f"mend the cause that `barnabas sql -e {shlex.quote(f'EXPLAIN {name};')}` shows"
     return Finding(
         Severity.ERROR,
         "query-failed",
         f"query {name}",
         problem,
         "its results fall behind",
-        f"mend the cause that `barnabas sql -e {shlex.quote(f'EXPLAIN {name};')}` shows",
+        f"to go on without it, run this in `barnabas sql`: {statement}" if statement else explain,
     )
 
 

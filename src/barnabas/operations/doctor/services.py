@@ -254,6 +254,13 @@ class _Health(msgspec.Struct, rename="camel"):
     details: dict[str, _Health] = {}
 
 
+class _Stop(msgspec.Struct, rename="camel"):
+    place: str
+    skip: str | None
+    dead_letters: str
+    reason: str = ""
+
+
 class _Query(msgspec.Struct, rename="camel"):
     id: str
     query_type: str = "PERSISTENT"
@@ -261,6 +268,7 @@ class _Query(msgspec.Struct, rename="camel"):
     owner: str | None = ""
     losses: list[str] = []
     warnings: list[str] = []
+    stop: _Stop | None = None
 
 
 class _Queries(msgspec.Struct):
@@ -304,7 +312,12 @@ async def _sql(visit: _Visit) -> str:
                 "its results lack these rows, or their right partners",
                 explain,
             )
-        if servers := query.status_count.get("ERROR"):
+        if stop := query.stop:
+            problem = f"has stopped at {reason_line(stop.place)}{visit.quoted(stop.reason) if stop.reason else ''}"
+            visit.report.findings.append(
+                jobs.failed_query(query.id, problem, reason_line(stop.skip or stop.dead_letters))
+            )
+        elif servers := query.status_count.get("ERROR"):
             visit.report.findings.append(jobs.failed_query(query.id, f"has failed on {counted(servers, 'server')}"))
         elif servers := query.status_count.get("UNRESPONSIVE"):
             problem, advice = f"its state on {counted(servers, 'server')} is unknown", "check that all SQL servers run"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from barnabas.sql.catalog import QueryPlan, Source, plans
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.engine.commands.state import State
 from barnabas.sql.formats.layouts import innermost, types_in
 from barnabas.sql.functions.limits import LIMITS, MAX_COUNTED
@@ -45,6 +46,8 @@ def _about_versions(table: str, before: list[QueryPlan]) -> Iterator[str]:
 
 
 def about_limits(query: QueryPlan) -> Iterator[str]:
+    if query.dialect.has_standard_functions:
+        return
     calls = [
         it.expression for step in plans.all_steps(query.steps) if isinstance(step, plans.Aggregate) for it in step.calls
     ]
@@ -52,7 +55,7 @@ def about_limits(query: QueryPlan) -> Iterator[str]:
     for name, limit in ("COLLECT_LIST", LIMITS.collect_list), ("COLLECT_SET", LIMITS.collect_set):
         if name in names:
             yield (
-                f"{name} keeps at most {limit:,} values for each group, and drops the rest. "
+                f"{name} keeps at most {limit or MAX_COUNTED:,} values for each group, and drops the rest. "
                 f"The server's ksql.functions.{name.lower()}.limit sets that number."
             )
     counted = f"keeps at most {MAX_COUNTED:,} different values for each group"
@@ -71,12 +74,12 @@ def about_bare_bytes(source: Source) -> Iterator[str]:
             )
 
 
-def about_formats(source: Source) -> Iterator[str]:
+def about_formats(source: Source, dialect: Dialect) -> Iterator[str]:
     """Which values would be read back as others. The defaults are ksqlDB's, whose consumers rely on them."""
     sides = ("KEY", source.key_format, source.key_columns), ("VALUE", source.value_format, source.value_columns)
     for side, format, columns in sides:
         losses = []
-        if format.name == "DELIMITED":
+        if format.name == "DELIMITED" and not dialect.reads_exactly:
             losses.append(("STRING BYTES", "an empty value", "NULL. JSON keeps it"))
         if format.name.startswith("PROTOBUF"):
             if format.nullable is None:

@@ -36,7 +36,7 @@ from barnabas.sql.engine.persistent.supervisor import Supervisor
 from barnabas.sql.engine.persistent.truncations import Truncations
 from barnabas.sql.engine.placement import Placement
 from barnabas.sql.engine.processing_log import ProcessingLog
-from barnabas.sql.engine.progress import wait_for_input
+from barnabas.sql.engine.progress import check_not_stopped, wait_for_input
 from barnabas.sql.engine.refusals import translated
 from barnabas.sql.engine.results import Entity, Rows
 from barnabas.sql.engine.session import Session
@@ -143,6 +143,8 @@ class Engine:
         id = f"TRANSIENT_{self._token.upper()}_{next(self._numbers)}"
         with translated():
             known = self._templates.find(text, context.commands.state.catalog)
+            if known and known.reader.query.dialect != properties.dialect:
+                known = None
             if known and not await context.users.admits_reader(session.user, known.reader.query.source.topic):
                 known = None
             prepared: Lookup | tuple[tree.Query | tree.Print, str] | None = known
@@ -154,6 +156,7 @@ class Engine:
                     topics, waits = [prepared.reader.query.source.topic], properties[WAITS_FOR_INPUT]
                     if waits:
                         await wait_for_input(context, topics, properties)
+                    check_not_stopped(context, context.supervisor.runs.get(prepared.reader.search.application))
                     rows = Pull(id, prepared.reader, prepared.keys, self._routing, properties).rows
                     rows.doubts.append(await context.truncations.doubt(topics, afresh=waits))
                     yield rows

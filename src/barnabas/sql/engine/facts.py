@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import AsyncGenerator, Collection, Iterable
+from contextlib import aclosing
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -21,8 +22,9 @@ from barnabas.sql.engine.refusals import forbidden
 from barnabas.sql.engine.settings import Properties
 from barnabas.sql.engine.users import Link
 from barnabas.sql.errors import SqlError
-from barnabas.sql.formats.samples import infer
+from barnabas.sql.formats.samples import Placed, Wishes, infer
 from barnabas.sql.formats.schemas import fetch_schema
+from barnabas.sql.language.divisions import divided_names
 from barnabas.sql.language.statements import CreateAsSelect, Query, Relation, Statement
 from barnabas.sql.planning import PROPERTIES, Facts, Sample, Topic, needs
 from barnabas.sql.planning.names import source_of
@@ -32,6 +34,9 @@ _ABSENT: Final = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_
 _SAMPLED_PARTITIONS: Final = 8
 _NEWEST: Final = 100
 """So many records at the end of each partition choose the formats."""
+_ALL: Final = 2**63
+_READ_AHEAD: Final = 2000
+"""A query with a LIMIT has decoded at most so many more records when it ends."""
 _SAMPLED_BYTES: Final = 4 << 20
 """For each of the three parts of a sample."""
 
@@ -51,10 +56,12 @@ async def find_facts(request: Request, statement: Statement, catalog: Catalog, n
         if (schema := await fetch_schema(registry_of(link), each.format, each.topic, is_key=each.is_key))
     }
     samples = {}
+    replaced = catalog.own_query(statement.name) if isinstance(statement, CreateAsSelect) else None
+    wishes = Wishes(request.properties.dialect, divided_names(statement) if wanted.samples else frozenset())
     for name in wanted.samples:
         for topic, found in (await _undeclared(link, name)).items():
-            topics[topic], samples[name] = found, await _sample(link, topic)
-    if isinstance(statement, CreateAsSelect) and (replaced := catalog.own_query(statement.name)):
+            topics[topic], samples[name] = found, await _sample(link, topic, wishes, _reach(statement, wishes))
+    if replaced:
         samples = {name: continued(sample, replaced) for name, sample in samples.items()}
     return Facts(
         topics=topics,
@@ -67,11 +74,20 @@ async def find_facts(request: Request, statement: Statement, catalog: Catalog, n
     )
 
 
-async def guess_source(link: Link, name: str) -> Source | None:
+def _reach(statement: Statement, wishes: Wishes) -> int:
+    """How many records from the start of each partition a query that ends may read."""
+    if not (isinstance(statement, Query) and statement.emit is None and wishes.dialect.guesses_safely):
+        return 0
+    takes_each = statement.where is None and not statement.is_distinct and statement.source.query is None
+    return statement.limit + _READ_AHEAD if takes_each and statement.limit is not None else _ALL
+
+
+async def guess_source(request: Request, name: str) -> Source | None:
     """The stream that a query would make of the topic with this name, if the user may read one."""
+    link, wishes = request.link, Wishes(request.properties.dialect)
     if await link.allowed(AclOperation.READ, (name, name.lower())):
         for topic in await _undeclared(link, name):
-            return source_of(Relation(name), Catalog(), Facts(samples={name: await _sample(link, topic)}))
+            return source_of(Relation(name), Catalog(), Facts(samples={name: await _sample(link, topic, wishes, 0)}))
     return None
 
 
@@ -115,6 +131,13 @@ async def check_open(link: Link, topics: Iterable[str]) -> None:
             raise forbidden(f"The topic {topic} belongs to a service, and no statement may use it.")
 
 
+async def check_writable(request: Request, topic: str) -> None:
+    """Raises SqlError for an internal topic."""
+    if request.properties["ksql.readonly.topics"].fullmatch(topic) or topic.startswith(request.context.commands.prefix):
+        raise SqlError(f"The topic {topic} is read-only (ksql.readonly.topics).")
+    await check_open(request.link, [topic])
+
+
 async def partitions_of(link: Link, topic: str) -> list[TopicPartition]:
     """Raises SqlError if the topic does not exist."""
     await link.cluster.refresh([topic])
@@ -136,14 +159,35 @@ async def _undeclared(link: Link, name: str) -> dict[str, Topic]:
     return {}
 
 
-async def _sample(link: Link, topic: str) -> Sample:
+async def _sample(link: Link, topic: str, wishes: Wishes, reach: int) -> Sample:
     await check_open(link, [topic])
     newest, others = await _some_records(link, topic)
     voters = newest if any(each.value for each in newest) else others + newest
     sample = [(value, location) for location, value in {it.location: it.value for it in newest + others}.items()]
-    key, value = await infer(link.registry, topic, [it.key for it in voters], [it.value for it in voters], sample)
+    keys, values = [it.key for it in voters], [it.value for it in voters]
+    async with (
+        Consumer(link.cluster, tracing=False) as consumer,
+        aclosing(_parts(consumer, await partitions_of(link, topic), sample, reach)) as parts,
+    ):
+        key, value = await infer(link.registry, topic, keys, values, parts, wishes)
     is_guessed = value.format.name == "JSON"
     return Sample(topic, key.format, key.columns, value.format, value.columns, is_guessed, key.doubts + value.doubts)
+
+
+async def _parts(
+    consumer: Consumer[bytes | None, bytes | None], partitions: list[TopicPartition], sample: Placed, reach: int
+) -> AsyncGenerator[Placed]:
+    """The sample, and then the first `reach` values of each partition."""
+    yield sample
+    groups = [partitions] if reach == _ALL else [[tp] for tp in partitions] if reach else []
+    for group in groups:
+        await consumer.assign(dict.fromkeys(group, "earliest"), stop_at_end=True)
+        left = reach
+        async for part in consumer.columns(SAMPLE):
+            locations = (f"{part.topic}-{part.partition}, offset {at}" for at in part.offsets)
+            yield list(zip(part.values, locations, strict=True))
+            if (left := left - len(part)) <= 0:
+                break
 
 
 class _Record(NamedTuple):

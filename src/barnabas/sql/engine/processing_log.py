@@ -24,6 +24,7 @@ from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.runtime.logging import get_logger
 from barnabas.service.topics import create_if_missing
 from barnabas.sql.engine.settings import EngineSettings, Properties
+from barnabas.sql.engine.stops import FAILS_ON_UNREADABLE
 from barnabas.sql.engine.tally import Tally
 from barnabas.sql.errors import Remark
 from barnabas.sql.language.printing import string
@@ -82,7 +83,7 @@ class ProcessingLog:
         A query that `reads` the log itself only counts them: each entry could cause the next.
         """
         reported: Policy = "skip" if self.topic in reads else Reported(partial(self.report, query_id))
-        return "stop" if properties["ksql.fail.on.deserialization.error"] else reported, reported
+        return "stop" if properties[FAILS_ON_UNREADABLE] else reported, reported
 
     def report(self, query_id: str, error: RecordError, record: ConsumerRecord | None) -> None:
         if not self._settings.is_server:

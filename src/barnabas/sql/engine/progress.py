@@ -35,6 +35,14 @@ async def wait_for_input(context: Context, topics: Iterable[str], properties: Pr
     raise unavailable(f"A query that makes these rows is still behind its input. {_WAY_OUT}")
 
 
+def check_not_stopped(context: Context, run: Run | None) -> None:
+    """Raises Refused. Only a shell without a server says why, since there the query is the user's own."""
+    if run is not None and run.stop is not None:
+        if not context.settings.is_server:
+            raise unavailable(f"{run.query.plan.id} has stopped at {run.stop.place}: {run.stop.reason}")
+        raise unavailable("A query that makes these rows has stopped at a record. SHOW QUERIES says what helps.")
+
+
 async def _wait_for_topic(context: Context, topic: str, seen: set[Run]) -> None:
     for run in list(context.supervisor.runs.values()):
         plan = run.query.plan
@@ -106,6 +114,7 @@ def _goes_on(context: Context, run: Run) -> bool:
 
 async def _pause(context: Context, run: Run) -> bool:
     """Returns whether the query still reads."""
+    check_not_stopped(context, run)
     if run.is_failing:
         raise unavailable(f"A query that makes these rows has failed, and SHOW QUERIES EXTENDED says why. {_WAY_OUT}")
     await trio.sleep(_PAUSE)

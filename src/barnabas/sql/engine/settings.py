@@ -14,7 +14,7 @@ from barnabas.client.security import SecuritySettings
 from barnabas.java import regexes
 from barnabas.schemas.change_headers import NO_SECRET, Seals
 from barnabas.service.settings import parse
-from barnabas.sql.dialect import DIALECT, DIALECTS
+from barnabas.sql.dialect import DIALECT, DIALECTS, Dialect
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.types.inexact import INEXACT
 
@@ -76,6 +76,10 @@ def _replicas(text: str) -> int | None:
     return _number(1, 32767)(text) if text not in ("", "-1") else None
 
 
+def _limit(text: str) -> int | None:
+    return _number(1)(text) if text else None
+
+
 def _names(text: str) -> list[str]:
     return list(parse("list", text))
 
@@ -88,6 +92,7 @@ def _patterns(text: str) -> re.Pattern[str]:
 
 
 _TOPIC_PART: Final = _matching(r"[A-Za-z0-9._-]{0,80}", "at most 80 letters, digits, dots, dashes and underscores")
+_UNSET_LIMIT: Final = "Unset, it is 10,000, and 1,000 in ksqlDB's dialect."
 _INTERNAL_TOPICS: Final = "__.*,_barnabas-.*,_confluent.*,_schemas,connect-configs,connect-offsets,connect-status.*"
 
 SETTINGS: Final = {
@@ -107,7 +112,10 @@ SETTINGS: Final = {
     "barnabas.sql.internal.ssl.cafile": Setting("", str, "The CAs of the other servers' certificates."),
     "ksql.streams.state.dir": Setting(".barnabas/sql", str, "The folder for the state of queries."),
     "ksql.streams.auto.offset.reset": Setting(
-        "", _one_of("", "earliest", "latest"), "Where a new query begins. By default, at the end of streams.", True
+        "",
+        _one_of("", "earliest", "latest"),
+        "Where a new query begins. Unset, a persistent one reads all, and a push query only new rows of streams.",
+        True,
     ),
     "ksql.streams.processing.guarantee": Setting(
         "exactly_once_v2",
@@ -167,7 +175,10 @@ SETTINGS: Final = {
         "10000", _seconds(1000), "How long a server may be silent before the others take its work."
     ),
     "ksql.fail.on.deserialization.error": Setting(
-        "false", _flag, "Whether a record that cannot be read stops its query.", True
+        "",
+        lambda text: _flag(text) if text else None,
+        "Whether a record that cannot be read stops its query. Unset, it does, except in ksqlDB's dialect.",
+        True,
     ),
     "ksql.fail.on.production.error": Setting(
         "true", _flag, "Whether a row that the result's topic refuses stops its query.", True
@@ -213,8 +224,11 @@ SETTINGS: Final = {
         "1000", _seconds(1), "How long a regular expression may take for a row."
     ),
     "ksql.functions.regex.max.length": Setting("10000", _number(1), "The longest regular expression."),
-    "ksql.functions.collect_list.limit": Setting("1000", _number(1), "The most items that COLLECT_LIST keeps."),
-    "ksql.functions.collect_set.limit": Setting("1000", _number(1), "The most items that COLLECT_SET keeps."),
+    "ksql.functions.collect_list.limit": Setting("", _limit, f"The most items in a COLLECT_LIST. {_UNSET_LIMIT}"),
+    "ksql.functions.collect_set.limit": Setting("", _limit, f"The most items in a COLLECT_SET. {_UNSET_LIMIT}"),
+    "barnabas.sql.distinct.values.limit": Setting(
+        "10000", _number(1), "The most different values that HISTOGRAM, ATTR and COUNT_DISTINCT keep for a group."
+    ),
     "ksql.assert.topic.default.timeout.ms": Setting("1000", _seconds(), "How long ASSERT TOPIC waits.", True),
     "ksql.assert.schema.default.timeout.ms": Setting("1000", _seconds(), "How long ASSERT SCHEMA waits.", True),
     "ksql.persistence.default.format.key": Setting("KAFKA", str, "The key format if a statement names none.", True),
@@ -255,6 +269,7 @@ FUNCTION_LIMITS: Final = {
     "ksql.functions.regex.max.length": "regex_length",
     "ksql.functions.collect_list.limit": "collect_list",
     "ksql.functions.collect_set.limit": "collect_set",
+    "barnabas.sql.distinct.values.limit": "distinct_values",
 }
 """The fields of `functions.LIMITS`, which hold for the whole process."""
 
@@ -278,6 +293,11 @@ class Properties:
 
     def __getitem__(self, name: str) -> Any:
         return self._values[name]
+
+    @property
+    def dialect(self) -> Dialect:
+        """That of new queries."""
+        return DIALECTS[self[DIALECT]]
 
     def check_override(self, name: str) -> None:
         """Raises SqlError unless a session may set this property."""

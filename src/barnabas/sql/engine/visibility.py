@@ -14,6 +14,7 @@ from barnabas.sql.engine.facts import find_facts
 from barnabas.sql.engine.refusals import forbidden
 from barnabas.sql.engine.users import Link
 from barnabas.sql.errors import SqlError, did_you_mean
+from barnabas.sql.execution.guesses import check_comparisons
 from barnabas.sql.formats.guessed import shadowed
 from barnabas.sql.language import statements as tree
 from barnabas.sql.language.tokens import scan, unquoted
@@ -105,7 +106,7 @@ async def _plan(
     facts = await find_facts(request, statement, catalog, number)
     _check_spellings(request.sql, facts)
     try:
-        return plan(statement, catalog, facts)
+        planned = plan(statement, catalog, facts)
     except SqlError as error:
         if missing := _missing_topic(error, statement, catalog, facts):
             names = [topic.name for topic in await request.link.admin.list_topics()]
@@ -114,6 +115,10 @@ async def _plan(
             error.message += did_you_mean(missing, names)
         error.message = " ".join([error.message, *_doubts_about(request.sql, error.message, facts)])
         raise
+    query = planned.plan if isinstance(planned, PushQuery) else planned.query if isinstance(planned, Change) else None
+    if query is not None:
+        check_comparisons(query)
+    return planned
 
 
 def _check_spellings(sql: str, facts: Facts) -> None:

@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Any
 from barnabas.java.dates import DatePattern
 from barnabas.schemas.times import MILLI
 from barnabas.sql.catalog import EventTime, KeyWindow, Source
+from barnabas.sql.dialect import KSQLDB, Dialect
 from barnabas.sql.errors import EvaluationError
+from barnabas.sql.execution.keys import with_null_key
 from barnabas.sql.formats import codec, store_codec
 from barnabas.sql.formats.codecs import Codec
 from barnabas.sql.formats.conversions import LAST_MILLIS
@@ -27,10 +29,14 @@ def codecs_of(
     registry: Registry | None = None,
     needed: Collection[str] | None = None,
     is_used: IsUsed | None = None,
+    *,
+    dialect: Dialect = KSQLDB,
 ) -> tuple[Serde[Any], Codec]:
     """The key's and the value's serde. Keys are tuples, inside `Windowed` if the source has windows."""
-    make = partial(codec, topic=source.topic, registry=registry, units=source.units)
-    key = make(source.key_format, source.key_columns, is_key=True)
+    make = partial(codec, topic=source.topic, registry=registry, units=source.units, dialect=dialect)
+    key: Serde[Any] = make(source.key_format, source.key_columns, is_key=True)
+    if dialect.has_standard_keys:
+        key = with_null_key(key, source.key_format, is_required=source.kind == "TABLE" or source.window is not None)
     value = make(
         source.value_format,
         source.value_columns,

@@ -1,4 +1,4 @@
-"""Warns when the inferred columns of an undeclared topic do not fit the fields that a query uses."""
+"""Refuses, stops or warns when the inferred columns of an undeclared topic do not fit the fields that a query uses."""
 
 from __future__ import annotations
 
@@ -9,13 +9,27 @@ from typing import TYPE_CHECKING, Final
 from barnabas.client.positions import ConsumerRecord
 from barnabas.schemas.json.inference import MERGED, Path, noun
 from barnabas.sql.catalog import QueryPlan, plans
-from barnabas.sql.errors import Remark
+from barnabas.sql.dialect import KSQLDB, Dialect
+from barnabas.sql.errors import EvaluationError, Remark, SqlError
 from barnabas.sql.execution.codecs import codecs_of
 from barnabas.sql.execution.fusion import Shape, fuse
 from barnabas.sql.execution.uses import Uses
-from barnabas.sql.formats.guessed import BUILT_IN, ONLY_NULLS, Kind, Search, Surprise, left_out_text, name_of, surprises
+from barnabas.sql.formats.conversions import shown
+from barnabas.sql.formats.guessed import (
+    BUILT_IN,
+    MISFIT,
+    ONLY_NULLS,
+    Kind,
+    Search,
+    Surprise,
+    has_numbers,
+    left_out_text,
+    name_of,
+    surprises,
+)
 from barnabas.sql.formats.json_rows import read_leniently
 from barnabas.sql.types import StructType
+from barnabas.streams.errors import RecordError
 from barnabas.streams.steps.batch import Batch, RawColumns
 from barnabas.streams.steps.step import Context, Step
 
@@ -52,6 +66,16 @@ def about_guesses(query: QueryPlan, *, of_nulls: bool = False) -> Iterator[str]:
             )
 
 
+def check_comparisons(query: QueryPlan) -> None:
+    """Raises SqlError if it would order numbers as text."""
+    for step in plans.all_steps(query.steps) if query.dialect.guesses_safely else ():
+        if isinstance(step, plans.Read) and step.source.doubts:
+            uses = Uses(step.columns, query.steps)
+            for path, text in step.source.doubts:
+                if has_numbers(text) and uses.compares(path):
+                    raise SqlError(f"{name_of(path)} cannot be sorted or compared without a cast. {text}")
+
+
 def search_for(read: plans.Read, uses: Uses) -> Search | None:
     """None if no record can surprise the query."""
     source = read.source
@@ -78,7 +102,7 @@ def search_for(read: plans.Read, uses: Uses) -> Search | None:
 class Where:
     """The conditions that a record of an undeclared topic must pass before any join, grouping or table function."""
 
-    def __init__(self, steps: Sequence[plans.Step], registry: Registry | None) -> None:
+    def __init__(self, steps: Sequence[plans.Step], registry: Registry | None, dialect: Dialect = KSQLDB) -> None:
         read = steps[0]
         assert isinstance(read, plans.Read)
         first: list[plans.Filter | plans.Select] = []
@@ -91,7 +115,7 @@ class Where:
         uses = Uses(read.columns, (read, *first, plans.Select(())))
         self.source: Final = read.source
         self.columns: Final = {name for _, name in read.columns if uses.uses((name,))}
-        self._codecs: Final = codecs_of(read.source, registry, self.columns, uses.uses)
+        self._codecs: Final = codecs_of(read.source, registry, self.columns, uses.uses, dialect=dialect)
         shape = Shape((), read.source.key_columns)
         self._run: Final = fuse([read, *first], shape, drops_empty=True).run if first else None
 
@@ -117,7 +141,15 @@ class Where:
 
 def wheres(query: QueryPlan, registry: Registry | None) -> list[Where]:
     chains = [query.steps, *(it.right for it in plans.all_steps(query.steps) if isinstance(it, plans.Join))]
-    return [Where(it, registry) for it in chains if isinstance(it[0], plans.Read) and it[0].source.is_guessed]
+    return [
+        Where(it, registry, query.dialect) for it in chains if isinstance(it[0], plans.Read) and it[0].source.is_guessed
+    ]
+
+
+def is_asked_for(conditions: Sequence[Where], error: RecordError, record: ConsumerRecord | None) -> bool:
+    """False for a record that does not fit a guess, if WHERE drops it anyway."""
+    own = [it for it in conditions if it.source.topic == error.topic and MISFIT in error.why]
+    return not own or record is None or any(it.may_pass(record) for it in own)
 
 
 class Watch(Step):
@@ -131,8 +163,10 @@ class Watch(Step):
         where: Where,
         left_out: Counter[Path],
         told: set[tuple[Kind, Path, bool]],
+        dialect: Dialect = KSQLDB,
     ) -> None:
         super().__init__(context)
+        self._dialect: Final = dialect
         self._search: Final = search
         self._where: Final = where
         self._only_null: Final = {path for path, text in where.source.doubts if ONLY_NULLS in text}
@@ -144,21 +178,25 @@ class Watch(Step):
     def process(self, batch: Batch) -> None:
         if (raw := batch.source) is not self._raw:
             self._raw, self._values = raw, dict(zip(raw.offsets, raw.values, strict=True)) if raw else {}
+        kept = [True] * len(batch)
         for index, (offset, row) in enumerate(zip(batch.offsets, batch.values, strict=True)):
             if (
                 row is not None
                 and (data := self._values.get(offset))
                 and (found := [*self._search(read_leniently(data))])
             ):
-                self._report(found, batch, index)
-        self.forward(batch)
+                kept[index] = self._report(found, batch, index)
+        self.forward(batch.where(kept))
 
-    def _report(self, found: list[Surprise], batch: Batch, index: int) -> None:
+    def _report(self, found: list[Surprise], batch: Batch, index: int) -> bool:
+        """Returns whether the row goes on."""
         passes = self._where.passes(batch.between(index, index + 1), self.context.partition)
+        found = [it for it in found if passes or not self._where.columns.isdisjoint((it.path[0], it.path[0].upper()))]
+        if self._dialect.guesses_safely and (loss := next(_losses(found, passes=passes), None)):
+            self.context.failed(batch, index, EvaluationError(loss))
+            return False
         left_out = []
         for kind, path, value in found:
-            if not passes and path[0] not in self._where.columns and path[0].upper() not in self._where.columns:
-                continue
             is_grave = passes and kind == "text" and path not in self._only_null
             if kind == "left out":
                 left_out += [path] if passes or path[0].upper() in BUILT_IN else []
@@ -171,6 +209,7 @@ class Watch(Step):
                     text = f"the spelling {', and also '.join(value)} ({location}), so {MERGED}"
                 self.context.failed(batch, index, Surprised(f"The field {name_of(path)} has {text}", is_grave=is_grave))
         self._count(left_out, batch, index)
+        return True
 
     def _count(self, paths: list[Path], batch: Batch, index: int) -> None:
         counts, known = self._left_out, len(self._left_out)
@@ -178,3 +217,15 @@ class Watch(Step):
         counts.update(dict.fromkeys([it for it in paths if it not in unnamed] + [_OTHERS] * bool(unnamed), 1))
         if len(counts) > known:
             self.context.failed(batch, index, LeftOut(counts))
+
+
+def _losses(found: list[Surprise], *, passes: bool) -> Iterator[str]:
+    """How the row would change or hide a value."""
+    for kind, path, value in found:
+        if kind == "text":
+            yield (
+                f"the field {name_of(path)} has {noun(value)} ({shown(value)}), but its column was guessed as STRING. "
+                "Declare a stream that has it"
+            )
+        elif kind == "left out" and passes and path[0].upper() not in BUILT_IN:
+            yield f"the guess has no column for the field {'->'.join(path)}. Name the columns, or declare a stream"

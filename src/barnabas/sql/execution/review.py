@@ -10,18 +10,19 @@ from typing import Any, Final, NamedTuple
 from zlib import crc32
 
 from barnabas.schemas import change_headers
-from barnabas.schemas.logical import named
+from barnabas.schemas.logical import LAST_COUNT, named
 from barnabas.schemas.times import DAY, MICRO, MILLI, NANO
 from barnabas.sql.catalog import Source
+from barnabas.sql.dialect import KSQLDB, Dialect
 from barnabas.sql.errors import EvaluationError, Remark
 from barnabas.sql.execution.uses import PLACEHOLDER, Uses
 from barnabas.sql.formats import layouts
 from barnabas.sql.formats.codecs import Codec
-from barnabas.sql.formats.conversions import converter, matching
+from barnabas.sql.formats.conversions import LAST_MILLIS, converter, matching
 from barnabas.sql.formats.format import Row
 from barnabas.sql.formats.layouts import Path
 from barnabas.sql.formats.resolved import UNITS
-from barnabas.sql.types import BYTES, DOUBLE, STRING, Field, SqlType
+from barnabas.sql.types import BYTES, DOUBLE, STRING, TIMESTAMP, Field, SqlType
 from barnabas.streams.steps.batch import Batch, RawColumns
 from barnabas.streams.steps.step import Context, Step
 
@@ -59,9 +60,11 @@ class Review(Step):
         codec: Codec,
         seals: change_headers.Seals,
         first_units: layouts.Layout,
+        dialect: Dialect = KSQLDB,
     ) -> None:
         """The `codec` has decoded the values. The tasks of a process share `first_units`."""
         super().__init__(context)
+        self._dialect: Final = dialect
         self._columns: Final = source.value_columns
         self._names: Final = [column.name for column in self._columns]
         self._has_schemas: Final = source.value_format.needs_registry
@@ -83,6 +86,8 @@ class Review(Step):
         for path in (*self._used, *self._plain_keys):
             if (number := context.marks.get(self._mark(path))) is not None:
                 first_units.setdefault(path, _MARKED_UNITS[number])
+        is_strict = dialect.reads_exactly and not self._has_schemas
+        self._instants: Final = [path for path in self._used if is_strict and self._types[path] == TIMESTAMP]
         self._said: Final[set[tuple[Path, str]]] = set()
         self._raw: RawColumns | None = None
         self._values: dict[int, bytes | None] = {}
@@ -97,7 +102,7 @@ class Review(Step):
             self._values = self._values or dict(zip(raw.offsets, raw.values, strict=True))
             batch = batch.where([not self._reports_truncation(batch, index) for index in range(len(batch))])
         if raw is None or not self._doubtful:
-            self.forward(batch)
+            self.forward(self._in_range(batch))
             return
         rows, kept = list(batch.values), [True] * len(batch)
         for index, row in enumerate(rows):
@@ -107,9 +112,24 @@ class Review(Step):
             except ValueError as error:
                 kept[index] = False
                 reports.append(EvaluationError(f"the row is left out: {error}"))
+            if self._dialect.stops_at_failures and (grave := [it for it in reports if not isinstance(it, Remark)]):
+                kept[index], reports = False, grave[:1]
             for report in reports:
                 self.context.failed(batch, index, report)
-        self.forward(batch.with_values(rows, batch.olds).where(kept))
+        self.forward(self._in_range(batch.with_values(rows, batch.olds).where(kept)))
+
+    def _in_range(self, batch: Batch) -> Batch:
+        """Without the rows whose microseconds have passed for milliseconds. Only now are the known units applied."""
+        for path in self._instants:
+            at = self._names.index(path[0])
+            times = [(row and _inside(row[at], path)) or 0 for row in batch.values]
+            if max(times, default=0) > LAST_MILLIS:
+                kept = [not LAST_MILLIS < it < LAST_COUNT for it in times]
+                for index in (index for index, is_kept in enumerate(kept) if not is_kept):
+                    why = f"{'->'.join(path)}: {times[index]} is after the year 9999. For microseconds, declare BIGINT"
+                    self.context.failed(batch, index, EvaluationError(why))
+                batch = batch.where(kept)
+        return batch
 
     def _reports_truncation(self, batch: Batch, index: int) -> bool:
         """The event is in only one partition, so the other tasks could not follow it."""
@@ -156,7 +176,7 @@ class Review(Step):
                 if text is not None and self._at(row, path) is not None:
                     remarks.append((path, "has only a part of the source's value, such as an interval without months"))
                 elif text is None or self._types[path] in (STRING, DOUBLE):
-                    row = self._with(row, path, converter(self._types[path])(text))
+                    row = self._with(row, path, converter(self._types[path], dialect=self._dialect)(text))
                 else:
                     why = "is NULL for a value such as NaN. Declare it as DOUBLE or STRING"
                     reports.append(EvaluationError(f"{'->'.join(path)} {why}"))
@@ -183,9 +203,9 @@ class Review(Step):
             return self._seals.open(headers.items(), key, data)
         except change_headers.Locked as error:
             if change_headers.ROW in headers or not self._was_locked:
-                reports.append(
-                    EvaluationError(f"the row's headers are not checked, and a value such as NaN may be lost: {error}")
-                )
+                is_harmless = self._dialect.stops_at_failures and change_headers.ROW not in headers
+                kind = Remark if is_harmless else EvaluationError
+                reports.append(kind(f"the row's headers are not checked, and a value such as NaN may be lost: {error}"))
             self._was_locked = True
             return change_headers.Values()
 

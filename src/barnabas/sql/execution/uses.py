@@ -7,10 +7,26 @@ from typing import Final
 
 from barnabas.sql.catalog import plans
 from barnabas.sql.formats.layouts import Path
-from barnabas.sql.language.expressions import ColumnReference, Expression, FieldAccess, IsNull, StringLiteral, children
+from barnabas.sql.language.expressions import (
+    Between,
+    Call,
+    Case,
+    ColumnReference,
+    Comparison,
+    Expression,
+    FieldAccess,
+    In,
+    IsNull,
+    StringLiteral,
+    Subscript,
+    children,
+    walk,
+)
 from barnabas.sql.planning.pipeline import expressions_of
 
 PLACEHOLDER: Final = "__debezium_unavailable_value"
+_ORDERING: Final = ("MIN", "MAX", "TOPK", "TOPKDISTINCT", "GREATEST", "LEAST", "ARRAY_MIN", "ARRAY_MAX", "ARRAY_SORT")
+_CHOOSING: Final = ("COALESCE", "IFNULL", "NULLIF")
 _PRESENCE: Final = ""
 """Ends the path of IS NULL, which looks at no field of a struct."""
 
@@ -22,6 +38,7 @@ class Uses:
         self._computed: Final[set[Path]] = set()
         self._tested: Final[set[Path]] = set()
         """The query itself compares these with the placeholder."""
+        self._compared: Final[set[Path]] = set()
         last = next((step for step in reversed(query) if isinstance(step, plans.Select)), None)
         copied = set(self._origins.values())
         for step in plans.all_steps(tuple(query)):
@@ -50,8 +67,23 @@ class Uses:
     def computes_on(self, path: Path) -> bool:
         return path not in self._tested and any(path[: len(it)] == it for it in self._computed)
 
+    def compares(self, path: Path) -> bool:
+        return path in self._compared
+
     def _mark_computed(self, expressions: list[Expression]) -> None:
+        for node in (node for each in expressions for node in walk(each)):
+            if isinstance(node, Comparison | Between | In) or (isinstance(node, Call) and node.name in _ORDERING):
+                self._compared.update(path for it in children(node) for path in self._passed_on(it))
         self._computed.update(self._paths(expressions))
+
+    def _passed_on(self, node: Expression) -> Iterator[Path]:
+        """The places whose values it may give unchanged."""
+        if path := self._path(node):
+            yield path
+        elif isinstance(node, Subscript):
+            yield from self._passed_on(node.base)
+        elif isinstance(node, Case) or (isinstance(node, Call) and node.name in _CHOOSING):
+            yield from (path for it in children(node) for path in self._passed_on(it))
 
     def _paths(self, waiting: list[Expression]) -> Iterator[Path]:
         while waiting:

@@ -23,7 +23,8 @@ from barnabas.schemas.avro.resolving import default_as_read, logical_of, resolve
 from barnabas.schemas.avro.types import AvroField, AvroType, simple_name
 from barnabas.schemas.tree import Node
 from barnabas.sql import types
-from barnabas.sql.formats.conversions import Convert, converter, matching, to_unscaled
+from barnabas.sql.dialect import Dialect
+from barnabas.sql.formats.conversions import Convert, converter, in_field, matching, to_unscaled
 from barnabas.sql.formats.format import Format, Row, identifier
 from barnabas.sql.formats.resolved import PLAIN, WHOLE_VALUE, interpreter, or_null, sql_type, unchanged
 from barnabas.sql.types import ArrayType, DecimalType, Field, MapType, SqlType, StructType
@@ -166,10 +167,12 @@ def _counterpart(avro: AvroType, expected: AvroType | None) -> AvroType | None:
     return alike[0] if alike else None
 
 
-def reader(written: WithReferences, type: SqlType, expected: WithReferences | None = None) -> Callable[[bytes], Any]:
+def reader(
+    written: WithReferences, type: SqlType, dialect: Dialect, expected: WithReferences | None = None
+) -> Callable[[bytes], Any]:
     """`expected` is the reader's schema, whose aliases and defaults supply the fields that `written` lacks."""
     avro = _parse(written)
-    convert = _reader(avro, type, _parse(expected) if expected else None)
+    convert = _reader(avro, type, dialect, _parse(expected) if expected else None)
     if avro.kind == "bytes":
         return convert  # other clients write bare bytes, and so a bare decimal, without a length
     return _converting(avro, convert)
@@ -189,12 +192,14 @@ def with_doubt(format: Format, written: WithReferences) -> Format:
 
 
 def row_reader(
-    written: WithReferences, columns: Sequence[Field | None], expected: WithReferences | None
+    written: WithReferences, columns: Sequence[Field | None], dialect: Dialect, expected: WithReferences | None
 ) -> Callable[[bytes], Row] | None:
     """Like `reader`, without the detour through a struct. None unless the schema is a record."""
     if (avro := _parse(written)).kind != "record":
         return None
-    return _converting(avro, _fields_reader(avro, columns, _counterpart(avro, _parse(expected) if expected else None)))
+    return _converting(
+        avro, _fields_reader(avro, columns, dialect, _counterpart(avro, _parse(expected) if expected else None))
+    )
 
 
 def _converting(avro: AvroType, convert: Convert) -> Callable[[bytes], Any]:
@@ -209,71 +214,82 @@ def _converting(avro: AvroType, convert: Convert) -> Callable[[bytes], Any]:
     return read
 
 
-def _reader(avro: AvroType, type: SqlType, expected: AvroType | None = None, column: str = WHOLE_VALUE) -> Convert:
+def _reader(
+    avro: AvroType, type: SqlType, dialect: Dialect, expected: AvroType | None = None, column: str = WHOLE_VALUE
+) -> Convert:
     present = avro.present
     if len(present) != 1:
-        return _union_reader(present, type, expected, column)
-    avro, general = present[0], converter(type, column)
+        return _union_reader(present, type, dialect, expected, column)
+    avro, general = present[0], converter(type, column, dialect=dialect)
     expected = _counterpart(avro, expected)
     match type:
         case StructType(fields) if avro.kind == "record":
-            read, names = _fields_reader(avro, fields, expected), [field.name for field in fields]
+            read, names = _fields_reader(avro, fields, dialect, expected), [field.name for field in fields]
             return or_null(lambda record: dict(zip(names, read(record), strict=True)))
         case ArrayType(item) if avro.kind == "array" and avro.inner:
-            inner = _reader(avro.inner, item, _items(expected, type), column)
+            inner = _reader(avro.inner, item, dialect, _items(expected, type), column)
             return or_null(lambda items: list(map(inner, items)))
         case MapType(_, value) if avro.kind == "map" and avro.inner:
-            inner = _reader(avro.inner, value, _items(expected, type), column)
+            inner = _reader(avro.inner, value, dialect, _items(expected, type), column)
             return or_null(lambda entries: {key: inner(each) for key, each in entries.items()})
         case MapType(key, value) if entry := _entry(avro):
-            of_key = _reader(entry.fields[0].type, key)
-            inner = _reader(entry.fields[1].type, value, _items(expected, type), column)
+            of_key = _reader(entry.fields[0].type, key, dialect)
+            inner = _reader(entry.fields[1].type, value, dialect, _items(expected, type), column)
             return or_null(lambda entries: {of_key(each["key"]): inner(each["value"]) for each in entries if each})
         case _:
             node = without_parts(avro)
-            if interpret := interpreter(node, type, column):
+            if interpret := interpreter(node, type, column, dialect):
                 return or_null(lambda value: general(interpret(value)))
             fits = PLAIN.get(node.type) == (types.BIGINT if type == types.TIMESTAMP else type)
             return unchanged if fits and avro.kind != "int" else general  # corrupt data can make an int too large
 
 
-def _fields_reader(record: AvroType, fields: Sequence[Field | None], expected: AvroType | None) -> Convert:
+def _fields_reader(
+    record: AvroType, fields: Sequence[Field | None], dialect: Dialect, expected: AvroType | None
+) -> Convert:
     """The function gives a tuple in the order of `fields`."""
-    parts = [_field_reader(record, field, expected) if field else (None, unchanged) for field in fields]
+    parts = [_field_reader(record, field, dialect, expected) if field else (None, unchanged) for field in fields]
     names = [name for name, _ in parts]
     changed = [(at, convert) for at, (_, convert) in enumerate(parts) if convert is not unchanged]
 
     def read(found: Any) -> Any:
         values = [*map(found.get, names)]
         for at, convert in changed:
-            values[at] = convert(values[at])
+            try:
+                values[at] = convert(values[at])
+            except ValueError as error:
+                raise in_field(str(names[at]), error) from None
         return tuple(values)
 
     return read
 
 
-def _field_reader(record: AvroType, field: Field, expected: AvroType | None) -> tuple[str | None, Convert]:
+def _field_reader(
+    record: AvroType, field: Field, dialect: Dialect, expected: AvroType | None
+) -> tuple[str | None, Convert]:
     """The field's name in the record, and the function for what is there."""
     wanted = _field(expected, identifier(field.name))
     if found := _field(record, identifier(field.name), *((wanted.name, *wanted.aliases) if wanted else ())):
-        return found.name, _reader(found.type, field.type, wanted.type if wanted else None, field.name)
+        return found.name, _reader(found.type, field.type, dialect, wanted.type if wanted else None, field.name)
     default = None
     if wanted and wanted.has_default and Defaults().fits(wanted.default, wanted.type):
         with suppress(ValueError):  # a placeholder that the column cannot hold, such as "" for a number
-            default = _reader(wanted.type, field.type)(default_as_read(wanted.default, wanted.type))
+            default = _reader(wanted.type, field.type, dialect)(default_as_read(wanted.default, wanted.type))
     return None, lambda _: default
 
 
-def _union_reader(branches: list[AvroType], type: SqlType, expected: AvroType | None, column: str) -> Convert:
+def _union_reader(
+    branches: list[AvroType], type: SqlType, dialect: Dialect, expected: AvroType | None, column: str
+) -> Convert:
     readers: dict[str, Convert] = {}
     names = [field.name for field in type.fields] if isinstance(type, StructType) else []
     for branch in branches:
         if isinstance(type, StructType) and (name := matching(_branch_name(branch), names)):
-            readers[branch.label] = _into_field(type, name, branch, expected)
+            readers[branch.label] = _into_field(type, name, branch, dialect, expected)
         elif any(matching(_branch_name(other), names) for other in branches):
             readers[branch.label] = lambda value: dict.fromkeys(names)
         else:
-            readers[branch.label] = _reader(branch, type, expected, column)
+            readers[branch.label] = _reader(branch, type, dialect, expected, column)
 
     def convert(marked: dict[str, Any]) -> Any:
         [(name, value)] = marked.items()
@@ -282,9 +298,9 @@ def _union_reader(branches: list[AvroType], type: SqlType, expected: AvroType | 
     return or_null(convert)
 
 
-def _into_field(type: StructType, name: str, branch: AvroType, expected: AvroType | None) -> Convert:
+def _into_field(type: StructType, name: str, branch: AvroType, dialect: Dialect, expected: AvroType | None) -> Convert:
     empty = dict.fromkeys(field.name for field in type.fields)
-    read = _reader(branch, type.type_of(name) or types.NULL, expected, name)
+    read = _reader(branch, type.type_of(name) or types.NULL, dialect, expected, name)
     return lambda value: empty | {name: read(value)}
 
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Optional, TypedDict
 
 import msgspec
 
+from barnabas.sql.dialect import KSQLDB, STANDARD, Dialect
 from barnabas.sql.formats import delimited, json_rows
 from barnabas.sql.formats.format import Format, Functions, Row
 from barnabas.sql.formats.guessed import IsUsed
@@ -73,6 +74,7 @@ def codec(
     units: Units = (),
     is_guessed: bool = False,
     is_used: IsUsed | None = None,
+    dialect: Dialect = KSQLDB,
 ) -> Codec:
     """`check_columns` must have accepted the columns. Those that are not `needed` may be decoded as None."""
     name = f"sql {format.name.lower()}"
@@ -81,12 +83,14 @@ def codec(
     wanted = [needed is None or column.name in needed for column in columns]
     is_bare = format.is_bare(len(columns), is_key=is_key)
     if format.name == "JSON":
-        decode = json_rows.decoder(columns, is_bare, wanted, is_guessed=is_guessed, is_used=is_used)
+        decode = json_rows.decoder(columns, is_bare, wanted, dialect, is_guessed=is_guessed, is_used=is_used)
         return Codec(name, columns, (json_rows.encoder(columns, is_bare), decode))
     if format.name == "DELIMITED":
         delimiter = format.delimiter or ","
         return Codec(
-            name, columns, (delimited.encoder(columns, delimiter), delimited.decoder(columns, delimiter, wanted))
+            name,
+            columns,
+            (delimited.encoder(columns, delimiter, dialect), delimited.decoder(columns, delimiter, wanted, dialect)),
         )
     if format.name == "KAFKA":
         return Codec(name, columns, _kafka(columns[0].type))
@@ -94,9 +98,9 @@ def codec(
     from barnabas.sql.formats import evolution, registered  # noqa: PLC0415 - the registry's client is slow to import
 
     if format.name == "PROTOBUF_NOSR":
-        return Codec(name, columns, registered.protobuf_without_registry(format, columns, wanted))
+        return Codec(name, columns, registered.protobuf_without_registry(format, columns, wanted, dialect))
 
-    changes = evolution.Evolution(format, columns, is_key, units, {}, {})
+    changes = evolution.Evolution(format, columns, is_key, units, {}, {}, dialect)
     made = _RegistryCodec(name, columns, topic, lambda topic: registered.functions(registry, changes, wanted, topic))
     made.remarks = changes.remarks
     made.operation = registered.second_decoder(changes, [_OPERATION])
@@ -105,7 +109,7 @@ def codec(
 
 @cache
 def _envelope_decoder() -> Callable[[bytes], Row | None]:
-    return json_rows.decoder(_IN_JSON, False, [True, True])
+    return json_rows.decoder(_IN_JSON, False, [True, True], STANDARD)
 
 
 def _operation_in_json(data: bytes) -> Row | None:

@@ -1,7 +1,7 @@
 """Makes SQL values of the plain values that JSON and the other formats yield. A misfit raises ValueError.
 
-Text is read as the number that it spells, and anything can be read as a string. A fraction is cut off for an integer
-column, but a decimal is never rounded.
+Text is read as the number that it spells, and anything can be read as a string. A number is never rounded for an
+integer or a decimal column. Only ksqlDB's dialect cuts a fraction off.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ import msgspec
 from barnabas.java.numbers import double_text
 from barnabas.runtime.logging import FieldWarning, get_logger
 from barnabas.schemas import decimals
+from barnabas.sql.dialect import KSQLDB, Dialect
 from barnabas.sql.types import ArrayType, DecimalType, MapType, SqlType, StructType, text
 from barnabas.sql.types.decimals import fitter
 from barnabas.sql.types.model import MAX_PRECISION
@@ -44,12 +45,26 @@ _KINDS: Final[dict[type, str]] = {
     list: "an array",
     dict: "an object",
 }
+_LONGEST_SHOWN: Final = 60
 _log: Final = get_logger(__name__)
 _json: Final = msgspec.json.Encoder(decimal_format="number").encode
 
 
+class Misfit(ValueError):
+    """The message lacks the `value`, which is only for those who may read the record."""
+
+    def __init__(self, message: str, value: object) -> None:
+        super().__init__(message)
+        self.value: Final = value
+
+
 def misfit(value: object, type: SqlType | str) -> ValueError:
-    return ValueError(f"{_KINDS.get(value.__class__, 'a number')} cannot be read as {type}")
+    return Misfit(f"{_KINDS.get(value.__class__, 'a number')} cannot be read as {type}", value)
+
+
+def in_field(name: str, error: ValueError) -> ValueError:
+    message = f"{name}: {error}"
+    return Misfit(message, error.value) if isinstance(error, Misfit) else ValueError(message)
 
 
 def matching(name: str, names: Iterable[str]) -> str | None:
@@ -64,21 +79,29 @@ def matching(name: str, names: Iterable[str]) -> str | None:
     return found
 
 
-def converter(type: SqlType, column: str = "the value") -> Convert:
+def shown(value: object) -> str:
+    """For a message."""
+    written = _json(value).decode()
+    return written if len(written) <= _LONGEST_SHOWN else f"{written[:_LONGEST_SHOWN]}..."
+
+
+def converter(type: SqlType, column: str = "the value", *, dialect: Dialect = KSQLDB) -> Convert:
     """None stays None."""
     match type:
         case ArrayType():
-            return _array(type, column)
+            return _array(type, column, dialect)
         case MapType():
-            return _map(type, column)
+            return _map(type, column, dialect)
         case StructType(fields):
             names = [field.name for field in fields]
-            values = fields_converter(names, [converter(field.type, field.name) for field in fields])
+            values = fields_converter(names, [converter(it.type, it.name, dialect=dialect) for it in fields])
             return lambda value: None if value is None else dict(zip(names, values(value), strict=True))
         case DecimalType():
-            return _decimal(type, column)
+            return _decimal(type, column, dialect)
+        case _ if type.kind == "DOUBLE" and dialect.reads_exactly:
+            return _finite_double
         case _:
-            return _integer(type, column) if type.kind in RANGES else _SIMPLE[type.kind]
+            return _integer(type, column, dialect) if type.kind in RANGES else _SIMPLE[type.kind]
 
 
 def fields_converter(names: Sequence[str], converters: Sequence[Convert | None]) -> Callable[[Any], tuple[Any, ...]]:
@@ -99,14 +122,14 @@ def fields_converter(names: Sequence[str], converters: Sequence[Convert | None])
             try:
                 row.append(convert(found[name] if name in found else (by_upper_case or {}).get(name)))
             except ValueError as error:
-                raise ValueError(f"{name}: {error}") from None
+                raise in_field(name, error) from None
         return tuple(row)
 
     return values
 
 
-def _array(type: ArrayType, column: str) -> Convert:
-    item = converter(type.item, column)
+def _array(type: ArrayType, column: str, dialect: Dialect) -> Convert:
+    item = converter(type.item, column, dialect=dialect)
 
     def convert(value: Any) -> Any:
         if isinstance(value, list):
@@ -116,8 +139,8 @@ def _array(type: ArrayType, column: str) -> Convert:
     return convert
 
 
-def _map(type: MapType, column: str) -> Convert:
-    of_key, of_value = converter(type.key), converter(type.value, column)
+def _map(type: MapType, column: str, dialect: Dialect) -> Convert:
+    of_key, of_value = converter(type.key, dialect=dialect), converter(type.value, column, dialect=dialect)
 
     def convert(value: Any) -> Any:
         if isinstance(value, dict):
@@ -136,12 +159,14 @@ def _too_narrow(why: object, column: str) -> ValueError:
     return ValueError(f"{why}. Drop the source, and declare {column} with a wider type")
 
 
-def _decimal(type: DecimalType, column: str) -> Convert:
+def _decimal(type: DecimalType, column: str, dialect: Dialect) -> Convert:
     fit = fitter(type, rounding=False)
 
     def convert(value: Any) -> Any:
         if value.__class__ in (Decimal, int):
             number = Decimal(value)
+        elif value == "" and dialect.reads_exactly:
+            return None
         elif isinstance(value, str | float):
             number = text.parse_decimal(str(value))
         else:
@@ -154,7 +179,7 @@ def _decimal(type: DecimalType, column: str) -> Convert:
     return convert
 
 
-def _integer(type: SqlType, column: str) -> Convert:
+def _integer(type: SqlType, column: str, dialect: Dialect) -> Convert:
     allowed, parse_time = RANGES[type.kind], _TIME_PARSERS.get(type.kind)
     least, beyond = allowed.start, allowed.stop
     warn = FieldWarning(_log, "a fraction is cut off; declare the column as DOUBLE or DECIMAL")
@@ -164,6 +189,10 @@ def _integer(type: SqlType, column: str) -> Convert:
         if isinstance(value, str):
             if len(value) < 19 and value.isascii() and value.isdigit():
                 value = int(value)
+            elif not value and dialect.reads_exactly:
+                return None
+            elif parse_time is None and dialect.reads_exactly:
+                value = text.parse_decimal(value)
             elif parse_time is None or value.strip().lstrip("+-").isdigit():
                 value = text.parse_integer(value, 64)
             else:
@@ -173,6 +202,8 @@ def _integer(type: SqlType, column: str) -> Convert:
         if not least <= value < beyond:
             raise _too_narrow(f"{str(value)[:40]} does not fit into {type}", column)
         if (whole := int(value)) != value:
+            if dialect.reads_exactly:
+                raise _too_narrow(f"{str(value)[:40]} has a fraction, which {type} cannot hold", column)
             warn(column)
         if whole > latest:
             warn_of_unit(column)
@@ -195,6 +226,16 @@ def _double(value: Any) -> Any:
     return text.parse_double(value) if isinstance(value, str) else _null(value, "DOUBLE")
 
 
+def _finite_double(value: Any) -> Any:
+    """An infinity must be written as one."""
+    if value.__class__ is float:
+        return value
+    number = None if value == "" else _double(value)
+    if number is not None and math.isinf(number) and "Infinity" not in str(value):
+        raise ValueError(f"{str(value)[:40]} does not fit into DOUBLE")
+    return number
+
+
 def _string(value: Any) -> Any:
     if value is None or isinstance(value, str):
         return value
@@ -210,7 +251,7 @@ def _bytes(value: Any) -> Any:
     try:
         return base64.b64decode(digits + "=" * (-len(digits) % 4), validate=True)
     except (binascii.Error, ValueError):
-        raise ValueError("a string that is not Base64 cannot be read as BYTES") from None
+        raise Misfit("a string that is not Base64 cannot be read as BYTES", value) from None
 
 
 _SIMPLE: Final[dict[str, Convert]] = {

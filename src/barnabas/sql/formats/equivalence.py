@@ -11,6 +11,7 @@ from itertools import count
 from typing import Any, Final
 
 from barnabas.client.schemas.schema import WithReferences
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.formats.schema_language import Language
 from barnabas.sql.types import ArrayType, MapType, SqlType, StructType
 
@@ -36,7 +37,7 @@ def is_equivalent(language: Language, theirs: WithReferences, ours: WithReferenc
 
 def _read_back(language: Language, written: WithReferences, type: SqlType) -> Iterator[Any]:
     """None stands for a sample that the schema refuses."""
-    write, read = language.writer(written, type, None), language.reader(written, type)
+    write, read = language.writer(written, type, None), language.reader(written, type, STANDARD)
     for depth in count(1):
         if (sample := _sample(type, depth)) == _sample(type, depth - 1):
             return

@@ -12,6 +12,7 @@ from barnabas.client.errors import SchemaRegistryError
 from barnabas.client.schemas.framing import prefix
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.runtime.logging import get_logger
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.formats import avro, layouts, schemas
 from barnabas.sql.formats.format import Format, Row
 from barnabas.sql.formats.layouts import Layout, Path, Units
@@ -33,6 +34,7 @@ class Evolution:
     remarks: dict[bytes, dict[Path, str]]
     seen: dict[int | str, WithReferences]
     """The schemas of the records that were decoded."""
+    dialect: Dialect
 
     def reading(self, written: WithReferences, read: Callable[[bytes], Row | None]) -> Callable[[bytes], Row | None]:
         """A key is never cut, because two would become one."""

@@ -12,17 +12,19 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
-from barnabas.schemas.json.inference import Doubt, Path, noun
+from barnabas.schemas.json.inference import Doubt, Path, fits_float, noun
 from barnabas.sql import types
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.formats import conversions
 from barnabas.sql.formats.conversions import RANGES, Convert
 from barnabas.sql.language.printing import quote
-from barnabas.sql.types import ArrayType, Field, MapType, SqlType, StructType
+from barnabas.sql.types import ArrayType, DecimalType, Field, MapType, SqlType, StructType
+from barnabas.sql.types.decimals import fitter
 
 MISFIT: Final = "does not fit the guessed type"
 ONLY_NULLS: Final = "has only nulls in the sample, so its column shows later values as text"
 BUILT_IN: Final = frozenset({"ROWKEY", "ROWTIME", "ROWPARTITION", "ROWOFFSET", "WINDOWSTART", "WINDOWEND"})
-_CASTS: Final = {"integer": "CAST({} AS DECIMAL(38, 0))", "fraction": "CAST({} AS DOUBLE)"}
+_CAST: Final = "CAST({} AS DOUBLE)"
 Kind: TypeAlias = Literal["left out", "spelling", "text"]
 IsUsed: TypeAlias = Callable[[Path], bool]
 Matters: TypeAlias = Callable[[Path, Kind], bool]
@@ -42,38 +44,49 @@ def name_of(path: Path) -> str:
 
 
 def doubt_text(doubt: Doubt[Any], path: Path, location: str) -> str:
-    return doubt.text(name_of(path), location, _CASTS, name_of(path))
+    return doubt.text(name_of(path), location, _CAST, name_of(path))
 
 
-def converter(type: SqlType, path: Path = (), is_used: IsUsed | None = None) -> Convert:
+def has_numbers(doubt: str) -> bool:
+    """Whether the doubt is about a column of text that has numbers too."""
+    return doubt.endswith(_CAST.partition("{}")[2] + ".")
+
+
+def converter(type: SqlType, dialect: Dialect, path: Path = (), is_used: IsUsed | None = None) -> Convert:
     """The function raises ValueError, except for the fields of a struct that the query does not use."""
     ways: dict[Any, Convert]
     match type:
         case ArrayType(item):
-            of_item = converter(item)
+            of_item = converter(item, dialect)
             ways = {list: lambda items: list(map(of_item, items))}
         case MapType(_, item):
-            of_value = converter(item)
+            of_value = converter(item, dialect)
             ways = {dict: lambda entries: {key: of_value(each) for key, each in entries.items()}}
         case StructType(fields):
             names = [field.name for field in fields]
             unused = {name for name in names if is_used and not is_used((*path, name))}
-            values = fields_converter(names, [converter(it.type, (*path, it.name), is_used) for it in fields], unused)
+            converters = [converter(it.type, dialect, (*path, it.name), is_used) for it in fields]
+            values = fields_converter(names, converters, unused)
             ways = {dict: lambda found: dict(zip(names, values(found), strict=True))}
         case types.BOOLEAN:
             ways = {bool: bool}
         case types.BIGINT:
             ways = dict.fromkeys((int, Decimal, float), _integer)
         case types.DOUBLE:
-            ways = {int: _exact_float, Decimal: float, float: float}
+            ways = {int: _exact_float, Decimal: _unrounded if dialect.guesses_safely else float, float: float}
+        case DecimalType():
+            ways = dict.fromkeys((int, Decimal), _decimal(type))
         case _:
-            return conversions.converter(type)
+            return conversions.converter(type, dialect=dialect)
+    takes_empty = dialect.guesses_safely and type.kind in ("BIGINT", "DOUBLE", "DECIMAL")
 
     def convert(value: Any) -> Any:
         if value is None:
             return None
         if (way := ways.get(value.__class__)) is None:
-            raise _misfit(noun(value), type.kind, "STRING")
+            if takes_empty and value == "":
+                return None
+            raise _misfit(noun(value), type.kind, "STRING", value)
         return way(value)
 
     return convert
@@ -103,7 +116,7 @@ def fields_converter(
                 row.append(None if convert is None or spelling is None else convert(found[spelling]))
             except ValueError as error:
                 if name not in unused:
-                    raise ValueError(f"{name}: {error}") from None
+                    raise conversions.in_field(name, error) from None
                 row.append(None)
         return tuple(row)
 
@@ -117,23 +130,42 @@ def spellings(columns: Sequence[str], names: Sequence[str]) -> list[str | None]:
     return [column if column in present else folded.get(column) for column in columns]
 
 
-def _misfit(found: str, type: str, wider: str) -> ValueError:
-    return ValueError(f"{found} {MISFIT} {type}. Declare a stream that has {wider} there")
+def _misfit(found: str, type: str, wider: str, value: object) -> ValueError:
+    return conversions.Misfit(f"{found} {MISFIT} {type}. Declare a stream that has {wider} there", value)
 
 
 def _integer(value: int | Decimal | float) -> int:
     allowed = RANGES["BIGINT"]
     if value.__class__ is float or not allowed.start <= value < allowed.stop:
-        raise _misfit("a number beyond 64 bits", "BIGINT", "DECIMAL(38, 0)" if isinstance(value, int) else "DOUBLE")
+        wider = "DECIMAL(38, 0)" if isinstance(value, int) else "DOUBLE"
+        raise _misfit("a number beyond 64 bits", "BIGINT", wider, value)
     if int(value) != value:
-        raise _misfit("a fraction", "BIGINT", "DOUBLE or DECIMAL")
+        raise _misfit("a fraction", "BIGINT", "DOUBLE or DECIMAL", value)
     return int(value)
 
 
 def _exact_float(value: int) -> float:
     if (number := float(Decimal(value))) != value:
-        raise _misfit("an integer that a float would round", "DOUBLE", "DECIMAL")
+        raise _misfit("an integer that a float would round", "DOUBLE", "DECIMAL", value)
     return number
+
+
+def _unrounded(value: Decimal) -> float:
+    if not fits_float(value):
+        raise _misfit("a fraction that a float would round", "DOUBLE", "DECIMAL", value)
+    return float(value)
+
+
+def _decimal(type: DecimalType) -> Convert:
+    fit = fitter(type, rounding=False)
+
+    def convert(value: int | Decimal) -> Decimal:
+        try:
+            return fit(Decimal(value))
+        except ValueError:
+            raise _misfit("a number with more digits", str(type), "a wider DECIMAL", value) from None
+
+    return convert
 
 
 Search = Callable[[Any], Iterator[Surprise]]

@@ -18,6 +18,7 @@ import msgspec
 
 from barnabas.schemas.json import reading
 from barnabas.schemas.json.inference import EXACT_IN_FLOAT
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.formats import guessed
 from barnabas.sql.formats.conversions import LAST_MILLIS, RANGES, Convert, converter, fields_converter, finite, matching
 from barnabas.sql.types import ArrayType, Field, MapType, SqlType, StructType, contains
@@ -31,6 +32,8 @@ _PLAIN: Final[dict[str, Any]] = {"BOOLEAN": bool, "DOUBLE": float, "STRING": str
     for kind, allowed in RANGES.items()
 }
 _EXACT: Final = _PLAIN | {"DOUBLE": Annotated[float, msgspec.Meta(gt=-EXACT_IN_FLOAT, lt=EXACT_IN_FLOAT)]}
+_UNROUNDED: Final = {kind: hint for kind, hint in _PLAIN.items() if kind != "DOUBLE"}
+"""msgspec would round a fraction with many digits, and not say so."""
 write_json: Final = msgspec.json.Encoder().encode
 _decode_fields: Final = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
@@ -61,31 +64,39 @@ def decoder(
     columns: Sequence[Field],
     is_bare: bool,
     wanted: Sequence[bool],
+    dialect: Dialect,
     *,
     is_guessed: bool = False,
     is_used: guessed.IsUsed | None = None,
 ) -> Callable[[bytes], Any]:
     if not is_bare:
-        return _Decoder(columns, wanted, is_guessed, is_used).decode
-    convert = _converter(columns[0], is_guessed, is_used)
+        return _Decoder(columns, wanted, is_guessed, is_used, dialect).decode
+    convert = _converter(columns[0], is_guessed, is_used, dialect)
     return lambda data: None if (value := read_json(data, allows_nan=is_guessed)) is None else (convert(value),)
 
 
-def _converter(column: Field, is_guessed: bool, is_used: guessed.IsUsed | None) -> Convert:
-    return (
-        guessed.converter(column.type, (column.name,), is_used) if is_guessed else converter(column.type, column.name)
-    )
+def _converter(column: Field, is_guessed: bool, is_used: guessed.IsUsed | None, dialect: Dialect) -> Convert:
+    if is_guessed:
+        return guessed.converter(column.type, dialect, (column.name,), is_used)
+    return converter(column.type, column.name, dialect=dialect)
 
 
 class _Decoder:
     def __init__(
-        self, columns: Sequence[Field], wanted: Sequence[bool], is_guessed: bool, is_used: guessed.IsUsed | None
+        self,
+        columns: Sequence[Field],
+        wanted: Sequence[bool],
+        is_guessed: bool,
+        is_used: guessed.IsUsed | None,
+        dialect: Dialect,
     ) -> None:
         self._is_guessed: Final = is_guessed
+        self._plain: Final = _PLAIN if not is_guessed else _UNROUNDED if dialect.guesses_safely else _EXACT
         self._all_names: Final = [column.name for column in columns]
         self._columns: Final = {index: column for index, column in enumerate(columns) if wanted[index]}
         self._converters: Final = [
-            _converter(each, is_guessed, is_used) if wanted[index] else None for index, each in enumerate(columns)
+            _converter(each, is_guessed, is_used, dialect) if wanted[index] else None
+            for index, each in enumerate(columns)
         ]
         of_fields = guessed.fields_converter if is_guessed else fields_converter
         self._of_raw: Final = of_fields(self._all_names, [it and _reading_first(it) for it in self._converters])
@@ -130,8 +141,7 @@ class _Decoder:
             self._shape, self._quick = shape, self._quick_way(others)
 
     def _quick_way(self, others: list[str]) -> tuple[Callable[[bytes], Any], Callable[[Any], Any]]:
-        plain = _EXACT if self._is_guessed else _PLAIN
-        hints = {index: _hint(column.type, plain) for index, column in self._columns.items()}
+        hints = {index: _hint(column.type, self._plain) for index, column in self._columns.items()}
         record = msgspec.defstruct(
             "Record",
             [(f"column{index}", hint or Any, None) for index, hint in hints.items()]

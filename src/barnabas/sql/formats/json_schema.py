@@ -14,6 +14,7 @@ from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.schemas.json.resolving import resolve
 from barnabas.schemas.tree import PRECISION, Node
 from barnabas.sql import types
+from barnabas.sql.dialect import STANDARD, Dialect
 from barnabas.sql.formats import json_rows
 from barnabas.sql.formats.conversions import Convert, converter, fields_converter, matching, to_unscaled
 from barnabas.sql.formats.format import Format
@@ -81,29 +82,29 @@ def _base64_scale(node: Node) -> int | None:
     return node.scale if node.source.get("type") == "string" else None
 
 
-def restorer(written: WithReferences, type: SqlType) -> Convert | None:
+def restorer(written: WithReferences, type: SqlType, dialect: Dialect) -> Convert | None:
     """What turns the parsed data into that of the format JSON. None if it needs nothing."""
     if not any("connect." in each.text for each in (written.schema, *written.references.values())):
         return None
-    return _restorer(resolve(*written.texts), type)
+    return _restorer(resolve(*written.texts), type, dialect)
 
 
-def _restorer(node: Node, type: SqlType, column: str = WHOLE_VALUE) -> Convert | None:
-    if interpret := interpreter(node, type, column):
+def _restorer(node: Node, type: SqlType, dialect: Dialect, column: str = WHOLE_VALUE) -> Convert | None:
+    if interpret := interpreter(node, type, column, dialect):
         if node.scale is None:
             return _for(int, interpret)
-        to_bytes = converter(types.BYTES)
+        to_bytes = converter(types.BYTES, dialect=dialect)
         return None if _base64_scale(node) is None else _for(str, lambda text: interpret(to_bytes(text)))
     inner = type.item if isinstance(type, ArrayType) else type.value if isinstance(type, MapType) else types.STRING
-    other = _restorer(node.values, inner, column) if node.values else None
+    other = _restorer(node.values, inner, dialect, column) if node.values else None
     if node.entry:
-        pair = fields_converter(["key", "value"], [converter(types.STRING), other or unchanged])
+        pair = fields_converter(["key", "value"], [converter(types.STRING, dialect=dialect), other or unchanged])
         return _for(list, lambda entries: dict(map(pair, entries)))
     if other and node.type == "array":
         return _for(list, lambda items: list(map(other, items)))
     columns = {field.name: field.type for field in type.fields} if isinstance(type, StructType) else {}
     named = {
-        name: _restorer(it, columns.get(name, columns.get(name.upper(), inner)), name)
+        name: _restorer(it, columns.get(name, columns.get(name.upper(), inner)), dialect, name)
         for name, it in node.fields.items()
     }
     if not (other or any(named.values())):
@@ -115,8 +116,8 @@ def _for(kind: type, convert: Convert) -> Convert:
     return lambda value: convert(value) if isinstance(value, kind) else value
 
 
-def reader(written: WithReferences, type: SqlType) -> Callable[[bytes], Any]:
-    convert, restore = converter(type), restorer(written, type) or unchanged
+def reader(written: WithReferences, type: SqlType, dialect: Dialect) -> Callable[[bytes], Any]:
+    convert, restore = converter(type, dialect=dialect), restorer(written, type, dialect) or unchanged
     return lambda data: convert(restore(json_rows.read_json(data)))
 
 
@@ -135,7 +136,10 @@ def _writer(node: Node, type: SqlType) -> Convert:
         case DecimalType() if (scale := _base64_scale(node)) is not None:
             return lambda number: to_unscaled(number, scale)
         case MapType(_, value) if node.entry and node.keys and node.values:
-            of_key, inner = converter(sql_type(node.keys) or types.STRING), _item_writer(node.values, value)
+            of_key, inner = (
+                converter(sql_type(node.keys) or types.STRING, dialect=STANDARD),
+                _item_writer(node.values, value),
+            )
             return lambda entries: [{"key": of_key(key), "value": inner(each)} for key, each in entries.items()]
         case MapType(_, value):
             inner = _item_writer(node.values or _ANY, value)

@@ -12,6 +12,7 @@ from barnabas.client.schemas.formats import format_of
 from barnabas.client.schemas.framing import split
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.schemas.avro.bare import without_length
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.formats import avro, schemas
 from barnabas.sql.formats.format import SCHEMA_TYPES, Format
 from barnabas.sql.formats.json_rows import read_json
@@ -81,7 +82,7 @@ def _plain_reader_of(written: WithReferences) -> Callable[[bytes], Any]:
     if written.schema.type == "AVRO":
         with suppress(ValueError):  # a schema that has no SQL type can still be printed
             if isinstance(type := avro.type_of(written, None), DecimalType):
-                return avro.reader(written, type)
+                return avro.reader(written, type, STANDARD)
     return read_json if written.schema.type == "JSON" else format_of(written, bare_bytes="plain").decode_json
 
 

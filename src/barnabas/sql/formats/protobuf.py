@@ -17,10 +17,11 @@ from barnabas.schemas.protobuf import resolving
 from barnabas.schemas.protobuf.resolving import has_entries, is_map, is_repeated, is_wrapper, null_fields, oneofs
 from barnabas.schemas.times import MILLI, NANO
 from barnabas.schemas.tree import Node
-from barnabas.sql.formats.conversions import Convert, converter, from_unscaled, matching, to_unscaled
+from barnabas.sql.dialect import Dialect
+from barnabas.sql.formats.conversions import Convert, converter, from_unscaled, in_field, matching, to_unscaled
 from barnabas.sql.formats.format import identifier
 from barnabas.sql.formats.protobuf_schemas import DECIMAL, TIMES, schema_of
-from barnabas.sql.formats.resolved import WHOLE_VALUE, as_signed, in_unit, interpreter, or_null, sql_type
+from barnabas.sql.formats.resolved import UNITS, WHOLE_VALUE, as_signed, in_unit, interpreter, or_null, sql_type
 from barnabas.sql.types import BIGINT, NULL, STRING, ArrayType, DecimalType, Field, MapType, SqlType, StructType
 
 __all__ = ["reader", "schema_of", "tree_of", "type_of", "writer"]
@@ -41,9 +42,9 @@ def type_of(written: WithReferences, name: str | None) -> SqlType | None:
     return sql_type(tree_of(written, name))
 
 
-def reader(written: WithReferences, type: SqlType) -> Callable[[bytes], Any]:
+def reader(written: WithReferences, type: SqlType, dialect: Dialect) -> Callable[[bytes], Any]:
     file = ProtobufFormat(written)
-    of_message = cache(lambda descriptor: _message_reader(descriptor, type))
+    of_message = cache(lambda descriptor: _message_reader(descriptor, type, dialect))
 
     def read(data: bytes) -> Any:
         message = file.decode(data)
@@ -52,28 +53,42 @@ def reader(written: WithReferences, type: SqlType) -> Callable[[bytes], Any]:
     return read
 
 
-def _message_reader(message: Any, type: SqlType, column: str = WHOLE_VALUE) -> Convert:
-    general = converter(type)
+def _message_reader(message: Any, type: SqlType, dialect: Dialect, column: str = WHOLE_VALUE) -> Convert:
+    general = converter(type, column, dialect=dialect)
     if isinstance(type, StructType):
-        parts = [(each.name, _part_reader(message, each)) for each in type.fields]
+        parts = [(each.name, _part_reader(message, each, dialect)) for each in type.fields]
         return lambda value: {name: read(value) for name, read in parts}
     if message.full_name == DECIMAL:
         return lambda value: general(from_unscaled(value.value, value.scale))
     if message.full_name in TIMES:
-        read, cut = _TIME_READERS[TIMES[message.full_name].kind], in_unit(NANO, MILLI, column)
+        kind = TIMES[message.full_name].kind
+        read, cut = _TIME_READERS[kind], in_unit(NANO, MILLI, column, dialect)
+        if dialect.reads_exactly and UNITS.get(type.kind, UNITS[kind]) != UNITS[kind]:
+            rescale = in_unit(UNITS[kind], UNITS[type.kind], column, dialect)
+            return lambda value: general(rescale(read(value, cut)))
         return lambda value: general(read(value, cut))
     if is_wrapper(message):
-        return _field_reader(message.fields[0], type, column)
+        return _field_reader(message.fields[0], type, dialect, column)
     return lambda value: _misfit(message, type)
 
 
-def _part_reader(message: Any, part: Field) -> Convert:
+def _part_reader(message: Any, part: Field, dialect: Dialect) -> Convert:
     if name := matching(identifier(part.name), message.fields_by_name):
-        return _field_reader(message.fields_by_name[name], part.type, part.name)
+        return _naming(name, _field_reader(message.fields_by_name[name], part.type, dialect, part.name))
     if name := matching(part.name, oneofs(message)):
-        oneof, read = oneofs(message)[name].name, _message_reader(message, part.type)
+        oneof, read = oneofs(message)[name].name, _message_reader(message, part.type, dialect)
         return lambda value: read(value) if value.WhichOneof(oneof) else None
-    return converter(NULL)
+    return converter(NULL, dialect=dialect)
+
+
+def _naming(name: str, read: Convert) -> Convert:
+    def named(message: Any) -> Any:
+        try:
+            return read(message)
+        except ValueError as error:
+            raise in_field(name, error) from None
+
+    return named
 
 
 def _is_unsigned(field: Any) -> bool:
@@ -91,46 +106,51 @@ _TIME_READERS: dict[str, Callable[[Any, Convert], int]] = {
 }
 
 
-def _field_reader(field: Any, type: SqlType, column: str) -> Convert:
+def _field_reader(field: Any, type: SqlType, dialect: Dialect, column: str) -> Convert:
     """The function takes the message that has the field."""
     get, read = (
         resolving.getter(field, null_fields(field.containing_type).get(field.name)),
-        _content_reader(field, type, column),
+        _content_reader(field, type, dialect, column),
     )
     return lambda message: None if (content := get(message)) is None else read(content)
 
 
-def _content_reader(field: Any, type: SqlType, column: str) -> Convert:
+def _content_reader(field: Any, type: SqlType, dialect: Dialect, column: str) -> Convert:
     said, parts = resolving.parameters_of(field), [*getattr(field.message_type, "fields_by_name", ())]
     match type:
         case MapType(key, value) if is_map(field):
-            of_key, inner = converter(key), or_null(_logical_reader(field.message_type.fields[1], said, value, column))
+            of_key, inner = (
+                converter(key, dialect=dialect),
+                or_null(_logical_reader(field.message_type.fields[1], said, value, dialect, column)),
+            )
             return lambda entries: {of_key(key): inner(each) for key, each in sorted(entries.items())}
         case MapType(key, value) if is_repeated(field) and parts == ["key", "value"]:
-            of_key, inner = map(_field_reader, field.message_type.fields, (key, value), (column, column))
+            of_key, inner = map(
+                _field_reader, field.message_type.fields, (key, value), (dialect, dialect), (column, column)
+            )
             return lambda entries: {of_key(entry): inner(entry) for entry in entries if entry is not None}
         case ArrayType(item) if is_repeated(field) and not is_map(field):
-            inner = or_null(_logical_reader(field, said, item, column))
+            inner = or_null(_logical_reader(field, said, item, dialect, column))
             return lambda items: list(map(inner, items))
         case _ if is_repeated(field):
             raise ValueError(f"the repeated field {field.name} cannot be read as {type}")
-    return _logical_reader(field, said, type, column)
+    return _logical_reader(field, said, type, dialect, column)
 
 
-def _logical_reader(field: Any, said: dict[str, str], type: SqlType, column: str) -> Convert:
+def _logical_reader(field: Any, said: dict[str, str], type: SqlType, dialect: Dialect, column: str) -> Convert:
     node = resolving.without_parts(field, said)
-    if node.scale is not None or (interpret := interpreter(node, type, column)) is None:
-        return _value_reader(field, type, column)
-    count, general = _value_reader(field, BIGINT, column), converter(type)
+    if node.scale is not None or (interpret := interpreter(node, type, column, dialect)) is None:
+        return _value_reader(field, type, dialect, column)
+    count, general = _value_reader(field, BIGINT, dialect, column), converter(type, column, dialect=dialect)
     return lambda value: general(interpret(count(value)))
 
 
-def _value_reader(field: Any, type: SqlType, column: str) -> Convert:
+def _value_reader(field: Any, type: SqlType, dialect: Dialect, column: str) -> Convert:
     if field.message_type is not None:
-        return _message_reader(field.message_type, type, column)
+        return _message_reader(field.message_type, type, dialect, column)
     if type == BIGINT and _is_unsigned(field):
         return as_signed(column)
-    general = converter(type, column)
+    general = converter(type, column, dialect=dialect)
     if field.enum_type is not None and type.kind == "STRING":
         symbols = {each.number: each.name for each in reversed(field.enum_type.values)}
         return lambda number: general(symbols.get(number, number))

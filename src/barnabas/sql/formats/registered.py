@@ -20,6 +20,7 @@ from barnabas.client.schemas.framing import prefix, split
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.client.schemas.serializers import check_rules
 from barnabas.runtime.logging import get_logger
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import avro, json_rows, json_schema, schemas
 from barnabas.sql.formats.evolution import Evolution
@@ -41,13 +42,13 @@ def functions(registry: Registry | None, evolution: Evolution, wanted: Sequence[
     is_bare = format.is_bare(len(columns), is_key=is_key)
     encode = _Writing(registry, evolution, topic).encode
     return encode, _Reading(
-        registry, evolution, _Shape(columns, wanted, is_bare), schemas.subject_of(topic, is_key)
+        registry, evolution, _Shape(columns, wanted, is_bare, evolution.dialect), schemas.subject_of(topic, is_key)
     ).decode
 
 
 def second_decoder(evolution: Evolution, columns: Sequence[Field]) -> Callable[[bytes], Row | None]:
     """Reads other columns of a value that was decoded before, so it needs no look-up."""
-    shape = _Shape(columns, [True] * len(columns), False)
+    shape = _Shape(columns, [True] * len(columns), False, evolution.dialect)
 
     @cache
     def decoder(id: int | str) -> Callable[[bytes], Row | None]:
@@ -60,11 +61,13 @@ def second_decoder(evolution: Evolution, columns: Sequence[Field]) -> Callable[[
     return decode
 
 
-def protobuf_without_registry(format: Format, columns: Sequence[Field], wanted: Sequence[bool]) -> Functions:
+def protobuf_without_registry(
+    format: Format, columns: Sequence[Field], wanted: Sequence[bool], dialect: Dialect
+) -> Functions:
     """A bare message, whose fields are numbered in the order of the columns."""
     protobuf, whole = schemas.language("PROTOBUF"), StructType(tuple(columns))
-    written, shape = WithReferences(protobuf.schema_of(whole, format)), _Shape(columns, wanted, False)
-    write, read = protobuf.writer(written, whole, None), protobuf.reader(written, shape.type)
+    written, shape = WithReferences(protobuf.schema_of(whole, format)), _Shape(columns, wanted, False, dialect)
+    write, read = protobuf.writer(written, whole, None), protobuf.reader(written, shape.type, dialect)
     names = [column.name for column in columns]
     first_message = b"\0"
     return (
@@ -76,18 +79,19 @@ def protobuf_without_registry(format: Format, columns: Sequence[Field], wanted: 
 class _Shape:
     """The type to read, which has only the wanted columns, and the way from its values to rows."""
 
-    def __init__(self, columns: Sequence[Field], wanted: Sequence[bool], is_bare: bool) -> None:
+    def __init__(self, columns: Sequence[Field], wanted: Sequence[bool], is_bare: bool, dialect: Dialect) -> None:
+        self.dialect: Final = dialect
         fields = tuple(column for column, is_wanted in zip(columns, wanted, strict=True) if is_wanted)
         self.type: Final[SqlType] = columns[0].type if is_bare else StructType(fields)
         self.whole: Final[SqlType] = columns[0].type if is_bare else StructType(tuple(columns))
         self._names: Final = None if is_bare else [column.name for column in columns]
         self.wanted: Final = None if is_bare else [column if column in fields else None for column in columns]
-        self._json_decoder: Final = partial(json_rows.decoder, columns, is_bare, wanted)
+        self._json_decoder: Final = partial(json_rows.decoder, columns, is_bare, wanted, dialect)
 
     def decoder(self, written: WithReferences) -> Callable[[bytes], Row | None]:
-        if written.schema.type == "JSON" and json_schema.restorer(written, self.type) is None:
+        if written.schema.type == "JSON" and json_schema.restorer(written, self.type, self.dialect) is None:
             return self._json_decoder()
-        read = schemas.language(written.schema.type).reader(written, self.type)
+        read = schemas.language(written.schema.type).reader(written, self.type, self.dialect)
         return lambda data: self.row(read(data))
 
     def row(self, value: Any) -> Row | None:
@@ -147,9 +151,9 @@ class _Reading:
                 expected = await _closest_avro(self._registry, self._subject, written, shape.whole)
             else:
                 expected = await schemas.by_id(self._registry, id, self._subject)
-        if shape.wanted is not None and (read_row := avro.row_reader(written, shape.wanted, expected)):
+        if shape.wanted is not None and (read_row := avro.row_reader(written, shape.wanted, shape.dialect, expected)):
             return read_row
-        read = avro.reader(written, shape.type, expected)
+        read = avro.reader(written, shape.type, shape.dialect, expected)
         if bare := avro.bare_bytes(written, self._format, is_key=self._evolution.is_key):
             warn = None if self._format.bare_bytes else partial(_log.warning, subject=self._subject)
             return lambda data: shape.row(read(bare.content(data, warn)))

@@ -9,6 +9,7 @@ from barnabas.runtime.logging import FieldWarning, get_logger
 from barnabas.schemas.times import DAY, MILLI
 from barnabas.schemas.tree import PRECISION, Node
 from barnabas.sql import types
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats.conversions import Convert, from_unscaled
 from barnabas.sql.types import ArrayType, DecimalType, Field, MapType, SqlType, StructType
@@ -51,7 +52,7 @@ def sql_type(node: Node) -> SqlType | None:
     return PLAIN.get(node.type)
 
 
-def interpreter(node: Node, type: SqlType, column: str) -> Convert | None:
+def interpreter(node: Node, type: SqlType, column: str, dialect: Dialect) -> Convert | None:
     """What gives a logical type's number or bytes the form of a column's type. None if they have it already."""
     if (scale := node.scale) is not None and type != types.BYTES:
         return partial(from_unscaled, scale=scale)
@@ -59,15 +60,17 @@ def interpreter(node: Node, type: SqlType, column: str) -> Convert | None:
         return None
     unit = node.logical.unit
     wanted = UNITS.get(type.kind, unit)
-    return None if unit == wanted else in_unit(unit, wanted, column)
+    return None if unit == wanted else in_unit(unit, wanted, column, dialect)
 
 
-def in_unit(unit: int, wanted: int, column: str) -> Convert:
-    """It cuts, as ksqlDB does."""
+def in_unit(unit: int, wanted: int, column: str, dialect: Dialect) -> Convert:
+    """It cuts what is finer than a millisecond, since no SQL type holds that."""
     warn = FieldWarning(_log, "a time is finer than its SQL type, and is cut")
 
     def convert(count: int) -> int:
         whole, rest = divmod(count * unit, wanted)
+        if rest and wanted == DAY and dialect.reads_exactly:
+            raise ValueError(f"{count} has a time of day, which DATE cannot hold. Declare {column} as TIMESTAMP")
         if rest:
             warn(column)
         return whole

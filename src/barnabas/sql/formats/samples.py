@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 from barnabas.client.schemas.framing import split
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.runtime.environment import in_thread
-from barnabas.schemas.json.inference import Dialect, Inference, Path, Shape
+from barnabas.schemas.json.inference import DECIMAL_DIGITS, Dialect, Inference, Path, Shape
 from barnabas.schemas.json.reading import read_json
-from barnabas.sql import types
+from barnabas.sql import dialect, types
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import avro, schemas
 from barnabas.sql.formats.format import SCHEMA_TYPES, Format, check_columns
 from barnabas.sql.formats.guessed import BUILT_IN, ONLY_NULLS, doubt_text, name_of
-from barnabas.sql.types import ArrayType, Field, MapType, SqlType, StructType
+from barnabas.sql.types import ArrayType, DecimalType, Field, MapType, SqlType, StructType
 
 Column = Sequence[bytes | None]
 Placed = Sequence[tuple[bytes | None, str]]
@@ -38,18 +39,28 @@ class Guess(NamedTuple):
     doubts: tuple[tuple[Path, str], ...] = ()
 
 
+class Wishes(NamedTuple):
+    """What a query needs of a guess. Whole numbers in the fields that are `divided` may be fractions."""
+
+    dialect: dialect.Dialect
+    divided: frozenset[str] = frozenset()
+
+
 async def infer(
-    registry: schemas.Registry | None, topic: str, keys: Column, values: Column, sample: Placed
+    registry: schemas.Registry | None,
+    topic: str,
+    keys: Column,
+    values: Column,
+    parts: AsyncIterator[Placed],
+    wishes: Wishes,
 ) -> tuple[Guess, Guess]:
-    """The newest `keys` and `values` choose the formats. The columns of plain JSON come from the whole `sample`.
+    """The newest `keys` and `values` choose the formats. The columns of plain JSON come from all `parts`.
 
     The key is the column ROWKEY. A value that is no JSON object is the column ROWVAL. Those that name a registered
     schema get their columns from the newest such schema. Without any values, the topic's subject may still have one.
     """
     key = await _registered(registry, topic, keys, is_key=True) or _plain("ROWKEY", keys)
-    value = await _registered(registry, topic, values, is_key=False) or await in_thread(
-        lambda: infer_values(values, sample)
-    )
+    value = await _registered(registry, topic, values, is_key=False) or await infer_values(values, parts, wishes)
     taken = _TAKEN | {column.name for column in key.columns}
     columns = tuple(column for column in value.columns if column.name not in taken)
     return key, value._replace(columns=columns, doubts=(*value.doubts, *_about_built_in(value.columns)))
@@ -62,17 +73,16 @@ def _about_built_in(fields: Sequence[Field]) -> Iterator[tuple[Path, str]]:
         yield (name.upper(),), f"{name.upper()} is the built-in column, and not the field {name}: {cure}."
 
 
-def infer_values(newest: Column, sample: Placed) -> Guess:
+async def infer_values(newest: Column, parts: AsyncIterator[Placed], wishes: Wishes) -> Guess:
     """For values without a schema. A few bad records do not keep a topic from being JSON."""
     present = [data for data in _present(newest) if data.strip()]
-    parsed = [value for value, _ in _parsed([(data, "") for data in present])]
-    if sum(isinstance(each, dict) for each in parsed) * 2 > len(present):
-        found = _of_json([each for each in _parsed(sample) if isinstance(each[0], dict)])
-    elif parsed and len(parsed) == len(present):
-        found = _of_json(_parsed(sample))
-    else:
-        found = None
-    return found or _plain("ROWVAL", newest)
+    parsed = await in_thread(partial(_parsed, [(data, "") for data in present]))
+    has_objects = sum(isinstance(each, dict) for each, _ in parsed) * 2 > len(present)
+    found = _Json(wishes, only_objects=has_objects)
+    if has_objects or (parsed and len(parsed) == len(present)):
+        async for part in parts:
+            await in_thread(partial(found.add, part))
+    return found.guess() or _plain("ROWVAL", newest)
 
 
 def is_text(data: bytes) -> bool:
@@ -161,18 +171,33 @@ def _parsed(sample: Placed) -> list[tuple[Any, str]]:
     return found
 
 
-def _of_json(found: Sequence[tuple[Any, str]]) -> Guess | None:
-    """None if the values are only good as text."""
-    inference = Inference[str](_DIALECT)
-    inference.add([value for value, _ in found], [location for _, location in found])
-    type = _type_of(inference.shape)
-    if type == types.STRING:
-        return None
-    columns = type.fields if isinstance(type, StructType) and any(it.name not in _TAKEN for it in type.fields) else ()
-    root = () if columns else ("ROWVAL",)
-    doubts = tuple(((*root, *it.path), doubt_text(it, (*root, *it.path), it.example)) for it in inference.doubts)
-    doubts += tuple((path, f"The field {name_of(path)} {ONLY_NULLS}.") for path in _only_null(inference.shape, root))
-    return Guess(Format("JSON", None if columns else False), columns or (Field("ROWVAL", type),), doubts)
+class _Json:
+    """Widens a guess part by part, so that no part need stay in memory."""
+
+    def __init__(self, wishes: Wishes, *, only_objects: bool) -> None:
+        self._wishes: Final = wishes
+        self._only_objects: Final = only_objects
+        self._inference: Final = Inference[str](_DIALECT)
+
+    def add(self, part: Placed) -> None:
+        found = [each for each in _parsed(part) if isinstance(each[0], dict) or not self._only_objects]
+        self._inference.add([value for value, _ in found], [location for _, location in found])
+
+    def guess(self) -> Guess | None:
+        """None if the values are only good as text."""
+        inference = self._inference
+        type = _type_of(inference.shape, "ROWVAL", self._wishes)
+        if type == types.STRING:
+            return None
+        columns = (
+            type.fields if isinstance(type, StructType) and any(it.name not in _TAKEN for it in type.fields) else ()
+        )
+        root = () if columns else ("ROWVAL",)
+        doubts = tuple(((*root, *it.path), doubt_text(it, (*root, *it.path), it.example)) for it in inference.doubts)
+        doubts += tuple(
+            (path, f"The field {name_of(path)} {ONLY_NULLS}.") for path in _only_null(inference.shape, root)
+        )
+        return Guess(Format("JSON", None if columns else False), columns or (Field("ROWVAL", type),), doubts)
 
 
 def _only_null(shape: Shape, path: Path) -> Iterator[Path]:
@@ -184,11 +209,16 @@ def _only_null(shape: Shape, path: Path) -> Iterator[Path]:
         yield from _only_null(shape.items or Shape(), path)
 
 
-def _type_of(shape: Shape) -> SqlType:
+def _type_of(shape: Shape, name: str, wishes: Wishes) -> SqlType:
     """A string can hold anything, so it also stands for what is always null."""
     if shape.kind == "object" and shape.fields:
-        return StructType(tuple(Field(name, _type_of(each)) for name, each in shape.fields.items()))
+        return StructType(tuple(Field(own, _type_of(each, own, wishes)) for own, each in shape.fields.items()))
     if shape.kind in ("object", "map", "array"):
-        item = _type_of(shape.items or Shape())
+        item = _type_of(shape.items or Shape(), name, wishes)
         return ArrayType(item) if shape.kind == "array" else MapType(types.STRING, item)
-    return _TYPES.get(shape.kind, types.STRING)
+    if shape.blanks and not wishes.dialect.guesses_safely:
+        return types.STRING
+    is_divided = shape.kind == "integer" and name in wishes.divided and wishes.dialect.guesses_safely
+    if shape.kind == "decimal" or (is_divided and shape.exceeds_floats):
+        return DecimalType(DECIMAL_DIGITS, shape.scale)
+    return types.DOUBLE if is_divided else _TYPES.get(shape.kind, types.STRING)

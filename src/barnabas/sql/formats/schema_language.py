@@ -7,6 +7,7 @@ from typing import Any, Protocol
 
 from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.schemas.tree import Node
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.formats.format import Format
 from barnabas.sql.types import SqlType
 
@@ -26,4 +27,4 @@ class Language(Protocol):
         """The function makes the bytes after the schema's id."""
         ...
 
-    def reader(self, written: WithReferences, type: SqlType) -> Callable[[bytes], Any]: ...
+    def reader(self, written: WithReferences, type: SqlType, dialect: Dialect) -> Callable[[bytes], Any]: ...

@@ -140,7 +140,7 @@ class Sign(Node, frozen=True):
 
 
 class Arithmetic(Node, frozen=True):
-    """`a || b` is not here: it becomes `CONCAT(a, b)`."""
+    """`a || b` is not here: it is a call."""
 
     operator: typing.Literal["+", "-", "*", "/", "%"]
     left: Expression

@@ -13,7 +13,7 @@ from barnabas.sql.language.keywords import MILLISECONDS, RESERVED
 
 _PLAIN_NAME: Final = re.compile(r"[A-Z_][A-Z0-9_]*")
 _AMBIGUOUS: Final = RESERVED | {"ALL", "ARRAY", "COLUMN", "EMIT", "ESCAPE", "PARTITION", "STREAMS", "TABLES"}
-_OR, _AND, _NOT, _PREDICATE, _SUM, _PRODUCT, _SIGN, _PRIMARY = range(8)
+_OR, _AND, _NOT, _PREDICATE, _SUM, _ADDITION, _PRODUCT, _SIGN, _PRIMARY = range(9)
 
 
 def to_sql(node: s.Statement | Expression | TypeName) -> str:
@@ -83,10 +83,12 @@ def _operation(node: Expression) -> tuple[str, int] | None:
             tail = "" if escape is None else f" ESCAPE {string(escape)}"
             return f"{_expression(operand, _SUM)} {negation}LIKE {_expression(pattern, _SUM)}{tail}", _PREDICATE
         case e.Arithmetic(symbol, left, right):
-            binding = _SUM if symbol in "+-" else _PRODUCT
+            binding = _ADDITION if symbol in "+-" else _PRODUCT
             return f"{_expression(left, binding)} {symbol} {_expression(right, binding + 1)}", binding
         case e.Call("+ INTERVAL" | "- INTERVAL" as shift, (time, e.StringLiteral(text))):
-            return f"{_expression(time, _SUM)} {shift} {string(text)}", _SUM
+            return f"{_expression(time, _ADDITION)} {shift} {string(text)}", _ADDITION
+        case e.Call("||", (left, right)):
+            return f"{_expression(left, _SUM)} || {_expression(right, _ADDITION)}", _SUM
         case e.Sign(sign, operand):
             return sign + _expression(operand, _PRIMARY), _SIGN
         case e.IntegerLiteral() | e.DecimalLiteral() | e.DoubleLiteral():
@@ -255,6 +257,8 @@ def _statement(node: s.Statement) -> str:  # noqa: C901 - a flat table of cases
             return f"{type(node).__name__.upper()} {'ALL' if query_id is None else quote(query_id)}"
         case s.AlterQuery(query_id, owner):
             return f"ALTER QUERY {quote(query_id)} OWNER TO {string(owner)}"
+        case s.MendQuery(query_id, properties):
+            return f"ALTER QUERY {quote(query_id)} {_with(properties)}"
         case s.Show(what, extended, all_topics, connector_type):
             return _joined("SHOW", all_topics and "ALL", connector_type, what, extended and "EXTENDED")
         case s.Describe(name, extended):

@@ -186,6 +186,13 @@ class AlterQuery(Node, frozen=True):
     owner: str
 
 
+class MendQuery(Node, frozen=True):
+    """`ALTER QUERY ... WITH (...)`, which says what becomes of records that the query cannot process."""
+
+    query_id: str
+    properties: Properties
+
+
 class Show(Node, frozen=True):
     """SHOW or LIST. `all` belongs to TOPICS, and `connector_type` to CONNECTORS."""
 
@@ -315,6 +322,7 @@ Statement = (
     | Pause
     | Resume
     | AlterQuery
+    | MendQuery
     | Show
     | Describe
     | DescribeAll

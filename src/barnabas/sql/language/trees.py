@@ -203,7 +203,7 @@ class _Expressions:
         return e.Call("EXTRACT FROM", (e.StringLiteral(_written(field).upper(), at=at), time), at=at)
 
     def concatenation(self, at: NodePosition, left: Expression, right: Expression) -> Expression:
-        return e.Call("CONCAT", (left, right), at=at)
+        return e.Call("||", (left, right), at=at)
 
     def arithmetic(self, at: NodePosition, left: Expression, operator: Token, right: Expression) -> Expression:
         return e.Arithmetic(operator.value, left, right, at=at)
@@ -388,6 +388,9 @@ class _Statements(_Queries):
 
     def alter_query(self, at: NodePosition, query_id: str, owner: Token) -> s.Statement:
         return s.AlterQuery(query_id, unquoted(owner), at=at)
+
+    def mend_query(self, at: NodePosition, query_id: str, pairs: Pairs) -> s.Statement:
+        return s.MendQuery(query_id, _properties(pairs), at=at)
 
     def show(self, at: NodePosition, what: Any, extended: Token | None = None) -> s.Statement:
         return s.Show(what.type, bool(extended), at=at)

@@ -20,7 +20,8 @@ async def test_late_future_and_keyless_rows_are_counted_and_logged(server):
     soon = int(time.time() + 7200) * 1000
     async with server({"ksql.logging.processing.topic.auto.create": True}) as sql:
         await sql.run(
-            f"{EARLIEST} SET 'barnabas.sql.max.ahead.ms'='60000'; SET 'barnabas.sql.wait.for.backlog'='false';"
+            f"SET 'barnabas.sql.dialect'='ksqldb'; {EARLIEST}"
+            " SET 'barnabas.sql.max.ahead.ms'='60000'; SET 'barnabas.sql.wait.for.backlog'='false';"
             " CREATE STREAM s (k INT, t BIGINT)"
             " WITH (kafka_topic='s', value_format='JSON', partitions=1, timestamp='t');"
         )

@@ -185,12 +185,52 @@ async def test_only_the_owner_and_administrators_change_a_query(kafka, tmp_path)
         assert await refusal(anna.run(f"RESUME {id};")) == 403
 
 
+async def test_a_stopped_query_shows_values_to_readers_and_obeys_its_owner(kafka, tmp_path, monkeypatch):
+    async def stop(sql):
+        return (await sql.run("SHOW QUERIES;"))["queries"][0].get("stop", {})
+
+    async def offset():
+        return (await stop(boss)).get("offset")
+
+    async with service(kafka, tmp_path) as (admin, boss, anna):
+        entries = []
+        monkeypatch.setattr(boss.engine.context.processing_log, "_add", lambda *entry: entries.append(repr(entry)))
+        await admin.set_password("operator", "right")
+        rights = [Acl("cluster", "kafka-cluster", "User:operator", "alter")]
+        rights += [Acl("topic", "letters", "User:operator", it) for it in ("create", "write")]
+        await admin.create_acls([*rights, Acl("topic", "letters", "User:sql", "write")])
+        await until(lambda: logs_in(kafka, "operator"))
+        operator = Sql(boss.engine, await boss.engine.log_in("operator", "right"))
+        await boss.run(ORDERS.replace("orders", "open") + "INSERT INTO open VALUES ('private', 1);")
+        id = await boss.start(
+            "CREATE STREAM mine WITH (kafka_topic='mine') AS SELECT *, CAST(product AS INT) FROM open;"
+        )
+        await until(offset, 0)
+        assert "private" in (await stop(anna))["reason"]
+        assert (await stop(operator))["skip"] == (await stop(anna))["skip"]
+        assert "private" not in str([await operator.run("SHOW QUERIES EXTENDED;"), entries])
+        assert await refusal(anna.run((await stop(anna))["skip"])) == 403
+        await boss.run(f"ALTER QUERY {id} OWNER TO 'User:anna';")
+        to_letters = f"ALTER QUERY {id} WITH (DEAD_LETTER_TOPIC='letters');"
+        assert [await refusal(it.run(to_letters)) for it in (anna, operator)] == [403, 403]
+        await admin.create_acls([Acl("topic", "letters", "User:anna", "write")])
+        await until(lambda: refusal(operator.run(to_letters)), None)
+        await boss.until_rows("SELECT qty FROM letters;", [(1,)])
+        await admin.delete_acls(AclFilter(principal="User:anna", operation="write"))
+
+        async def lacks_it():
+            return "anna lacks the permission WRITE on the topic letters" in str(await boss.run(f"EXPLAIN {id};"))
+
+        await until(lacks_it)
+
+
 async def test_a_users_own_query_puts_no_value_into_the_shared_log(kafka, tmp_path, monkeypatch):
     async with service(kafka, tmp_path) as (_, boss, anna):
         entries = []
         monkeypatch.setattr(boss.engine.context.processing_log, "_add", lambda *entry: entries.append(repr(entry)))
         await boss.run(ORDERS.replace("'orders'", "'open'"))
         await boss.order(private=1)
+        await anna.run("SET 'barnabas.sql.dialect'='ksqldb';")
         async with anna.query("SELECT CAST(rowkey AS INT) FROM OPEN;") as rows:
             assert (await take(rows), "private" in rows.first_trouble) == ([(None,)], True)
         assert [("offset 0" in entry, "private" in entry) for entry in entries] == [(True, False)]

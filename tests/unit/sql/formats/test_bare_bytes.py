@@ -6,6 +6,7 @@ import pytest
 
 from barnabas.client.schemas import Schema
 from barnabas.client.schemas.framing import prefix
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.engine.cautions import about_bare_bytes
 from barnabas.sql.execution import codecs_of
 from barnabas.sql.formats.printing import Printer
@@ -30,7 +31,7 @@ def declared(schema, *forms):
                 f"wrap_single_value=false{form and f', {OPTION}={form!r}'});"
             )
         )
-    return script, codecs_of(script.catalog.sources["S"], script.registry)[1]
+    return script, codecs_of(script.catalog.sources["S"], script.registry, dialect=STANDARD)[1]
 
 
 def test_another_programs_decimal_is_not_guessed():

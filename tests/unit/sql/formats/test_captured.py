@@ -11,6 +11,7 @@ from barnabas.client.schemas.framing import prefix
 from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowHeader, SourceColumn
 from barnabas.protocol.types import encode_varint
 from barnabas.schemas.change_headers import NO_SECRET, SEAL, SECRETS, Seals, Values
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.engine.cautions import about_formats, about_units
 from barnabas.sql.execution import build, pull_rows
 from barnabas.sql.language.parser import parse
@@ -117,9 +118,11 @@ def test_a_placeholder_that_only_the_headers_reveal_is_not_passed_on():
 
 
 @pytest.mark.parametrize(("type", "value"), [("DECIMAL(4, 2)", None), ("DOUBLE", "NaN"), ("STRING", "NaN")])
-def test_nan_is_kept_or_reported(type, value):
-    query = Query(f"(after STRUCT<n {type}>)", "after->n FROM s")
-    assert query.change({"n": None}, {"n": SourceColumn("numeric")}, texts={"n": "NaN"}) == [[value]]
+@pytest.mark.parametrize("dialect", ["standard", "ksqldb"])
+def test_nan_is_kept_or_reported(type, value, dialect):
+    query = Query(f"(after STRUCT<n {type}>)", "after->n FROM s", script=Script([], dialect=dialect))
+    rows = query.change({"n": None}, {"n": SourceColumn("numeric")}, texts={"n": "NaN"})
+    assert rows == ([] if (value, dialect) == (None, "standard") else [[value]])
     assert ("AFTER->N is NULL" in query.log) == (value is None)
 
 
@@ -139,7 +142,7 @@ def test_a_dropped_column_is_reported_without_a_schema():
 )
 def test_a_statement_says_which_nulls_its_format_loses(format, said):
     query = Query("(n INT, t STRING, d DATE, a ARRAY<INT>)", "* FROM s", format)
-    found = about_formats(query.script.catalog.sources["S"])
+    found = about_formats(query.script.catalog.sources["S"], STANDARD)
     assert all(part in text for part, text in zip(said, found, strict=True))
 
 
@@ -147,11 +150,11 @@ def test_a_seal_is_opened_or_reported(monkeypatch):
     secret, columns = Seals(["s" * 32]), {"n": SourceColumn("numeric")}
     for own, value in (NO_SECRET, None), (secret, "NaN"):
         query = Query("(after STRUCT<n DOUBLE>)", "after->n FROM s", seals=own)
-        assert query.change({"n": None}, columns, texts={"n": "NaN"}, seals=secret) == [[value]]
+        assert query.change({"n": None}, columns, texts={"n": "NaN"}, seals=secret) == ([[value]] if value else [])
         assert (SECRETS in query.log) == (value is None)
     seal = secret.make(None, b"{}", Values({"n": "NaN"}))
     monkeypatch.setitem(sys.modules, "cryptography.hazmat.primitives.ciphers.aead", None)
-    assert query.send(b"{}", [(ROW.key, b"v1 {}"), (SEAL, seal.encode())]) == [[None]]
+    assert query.send(b"{}", [(ROW.key, b"v1 {}"), (SEAL, seal.encode())]) == []
     assert "pip install cryptography" in query.log
 
 
@@ -176,7 +179,7 @@ def test_no_pull_query_computes_on_a_placeholder(select, rows, failed):
     )
     script, failures = Script([]), []
     script.execute(create)
-    read = pull_rows(plan(parse(pull), script.catalog, Facts()).steps)
+    read = pull_rows(plan(parse(pull), script.catalog, Facts()))
     assert read([(1,), (2,)], [({"BIO": LARGE},), ({"BIO": "a"},)], [0, 0], failures) == rows
     assert [index for index, error in failures if "AFTER->BIO" in str(error)] == failed
 
@@ -256,6 +259,13 @@ def test_microseconds_without_any_unit_are_no_rowtime():
     query = Query("(t BIGINT)", "* FROM s", more=", timestamp='t'")
     assert not query.send(b'{"t": 1767225600000000}')
     assert "T is after the year 9999" in query.log
+
+
+def test_microseconds_without_any_unit_are_no_timestamp():
+    query = Query("(t TIMESTAMP)", "* FROM s")
+    assert query.send(b'{"t": 1767225600000}') == [[1767225600000]]
+    assert not query.send(b'{"t": 1767225600000000}')
+    assert "T: 1767225600000000 is after the year 9999" in query.log
 
 
 def test_microseconds_without_any_unit_are_named_in_a_timestamp():

@@ -11,11 +11,10 @@ from confluent_kafka.schema_registry.avro import AvroSerializer
 from barnabas.client.schemas import Schema
 from barnabas.client.schemas.framing import prefix
 from barnabas.client.schemas.schema import Reference
-from barnabas.sql.formats import Format, codec, schemas
+from barnabas.sql.formats import Format, schemas
 from barnabas.sql.formats.printing import Printer
-from barnabas.sql.formats.samples import infer
 from tests.unit.sql.formats.columns import columns
-from tests.unit.sql.formats.topics import AVRO, JSON_SR, PROTOBUF, record
+from tests.unit.sql.formats.topics import AVRO, JSON_SR, PROTOBUF, codec, infer, record
 
 CONNECT, KSQL = "org.apache.kafka.connect.data", "io.confluent.ksql.avro_schemas"
 

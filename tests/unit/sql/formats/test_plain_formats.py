@@ -9,17 +9,28 @@ import trio
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from barnabas.sql.dialect import KSQLDB
 from barnabas.sql.errors import SqlError
-from barnabas.sql.formats import Format, check_columns, codec, formats_of, store_codec
-from barnabas.sql.formats.samples import infer, infer_values
+from barnabas.sql.formats import Format, check_columns, formats_of, store_codec
 from barnabas.sql.types.inexact import inexact_results
 from tests.unit.sql.formats.columns import EVERY_ROW, EVERY_TYPE, SCALAR_ROW, SCALARS, columns
+from tests.unit.sql.formats.topics import codec, infer
 
 JSON, DELIMITED, KAFKA = Format("JSON"), Format("DELIMITED"), Format("KAFKA")
 
 
 def values(format, text, **options):
     return codec(format, columns(text), is_key=False, **options)
+
+
+def test_only_the_dialect_of_ksqldb_cuts_a_fraction_off_and_loses_empty_text():
+    assert values(JSON, "x INT", dialect=KSQLDB).decode(b'{"x": -1.9}') == (-1,)
+    old, new = values(DELIMITED, "n INT, t STRING", dialect=KSQLDB), values(DELIMITED, "n INT, t STRING")
+    assert old.decode(b'1,""') == old.decode(old.encode((1, ""))) == (1, None)
+    assert [new.decode(new.encode(row)) for row in [(1, ""), (None, None)]] == [(1, ""), (None, None)]
+    assert new.decode(b"10.0,") == (10, None)
+    with pytest.raises(ValueError, match=r"N: 19\.99 has a fraction"):
+        new.decode(b"19.99,")
 
 
 def test_json_of_every_type():
@@ -36,7 +47,11 @@ def test_json_of_every_type():
     ("type", "text", "value"),
     [
         ("INT", '"49"', 49),
-        ("INT", "-1.9", -1),
+        ("INT", "10.0", 10),
+        ("INT", '"1e1"', 10),
+        ("INT", '""', None),
+        ("DOUBLE", '""', None),
+        ("DECIMAL(4, 2)", '""', None),
         ("DOUBLE", "3", 3.0),
         ("DOUBLE", '"-Infinity"', -math.inf),
         ("DECIMAL(4, 2)", '"1.5"', Decimal("1.50")),
@@ -57,6 +72,12 @@ def test_json_is_converted_to_the_type_of_the_column(type, text, value):
     [
         ("INT", b'{"x": 2147483648}', "X: 2147483648 does not fit into INTEGER"),
         ("BIGINT", b'{"x": 1e999999}', "does not fit"),
+        ("INT", b'{"x": 19.99}', "X: 19.99 has a fraction"),
+        ("ARRAY<BIGINT>", b'{"x": ["-0.5"]}', "X: -0.5 has a fraction"),
+        ("DATE", b'{"x": 1.5}', "X: 1.5 has a fraction"),
+        ("DATE", b'{"x": "2026-25-12"}', "X: "),
+        ("DOUBLE", b'{"x": 1e400}', "X: 1E.400 does not fit into DOUBLE"),
+        ("BOOLEAN", b'{"x": "maybe"}', "X: a string cannot be read as BOOLEAN"),
         ("INT", b'{"x": true}', "a boolean cannot be read as INTEGER"),
         ("TIME", b'{"x": 86400000}', "does not fit into TIME"),
         ("DECIMAL(4, 2)", b'{"x": 1.005}', "more digits after the point"),
@@ -280,5 +301,5 @@ def test_columns_from_a_sample_of_json():
     ],
 )
 def test_other_samples_give_one_column(sample, format, type):
-    found = infer_values(sample, [(each, "here") for each in sample])
+    _, found = trio.run(infer, None, "t", [], sample, [(each, "here") for each in sample])
     assert (found.format, found.columns) == (format, columns(f"rowval {type}"))

@@ -15,12 +15,11 @@ from opentelemetry.proto.trace.v1.trace_pb2 import Status
 from barnabas.client.schemas import Schema
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.sql.errors import SqlError
-from barnabas.sql.formats import Format, codec, schemas
+from barnabas.sql.formats import Format, schemas
 from barnabas.sql.formats.printing import Printer
-from barnabas.sql.formats.samples import infer
 from barnabas.streams.errors import SchemaNotLookedUp
 from tests.unit.sql.formats.columns import EVERY_ROW, EVERY_TYPE, columns
-from tests.unit.sql.formats.topics import AVRO, JSON_SR, PROTOBUF, looked_up, record
+from tests.unit.sql.formats.topics import AVRO, JSON_SR, PROTOBUF, codec, infer, looked_up, record
 
 
 @pytest.mark.parametrize(
@@ -219,3 +218,19 @@ def test_a_truncation_is_seen_beside_a_schema():
     reading = codec(Format("JSON"), columns("n INT"), is_key=False)
     assert reading.is_truncation(b'{"schema": {}, "payload": {"op": "t"}}')
     assert not any(map(reading.is_truncation, (b'"t"', b"null", b"\xff", b'{"payload": 1}')))
+
+
+@pytest.mark.parametrize("format", [AVRO, PROTOBUF, JSON_SR])
+def test_a_narrower_column_takes_only_what_it_holds(topic, format):
+    whole, part = (topic.write(format, columns("n DOUBLE"), (it,)) for it in (10.0, 19.99))
+    assert topic.read(format, columns("n INT"), whole) == (10,)
+    with pytest.raises(ValueError, match=r"N: 19\.99 has a fraction"):
+        topic.read(format, columns("n INT"), part)
+
+
+@pytest.mark.parametrize("format", [AVRO, PROTOBUF])
+def test_a_date_takes_no_time_of_day(topic, format):
+    midnight, later = (topic.write(format, columns("t TIMESTAMP"), (it,)) for it in (86_400_000, 86_400_001))
+    assert topic.read(format, columns("t DATE"), midnight) == (1,)
+    with pytest.raises(ValueError, match=r"T: .* has a time of day"):
+        topic.read(format, columns("t DATE"), later)

@@ -7,10 +7,21 @@ import trio
 from confluent_kafka.serialization import MessageField, SerializationContext
 
 from barnabas.client.schemas import Schema, SchemaRegistry
-from barnabas.sql.formats import Format, codec, schemas
+from barnabas.sql import formats
+from barnabas.sql.dialect import STANDARD
+from barnabas.sql.formats import Format, samples, schemas
 from barnabas.streams.errors import SchemaNotLookedUp
 
 AVRO, PROTOBUF, JSON_SR = Format("AVRO"), Format("PROTOBUF"), Format("JSON_SR")
+
+codec = partial(formats.codec, dialect=STANDARD)
+
+
+async def infer(registry, topic, keys, values, sample):
+    async def parts():
+        yield sample
+
+    return await samples.infer(registry, topic, keys, values, parts(), samples.Wishes(STANDARD))
 
 
 class Topic:

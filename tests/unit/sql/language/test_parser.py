@@ -38,6 +38,7 @@ DROP STREAM IF EXISTS S DELETE TOPIC;
 CREATE TYPE IF NOT EXISTS PLACE AS ARRAY<ARRAY<DOUBLE>>;
 DROP TYPE IF EXISTS PLACE;
 TERMINATE ALL; PAUSE CSAS_S_1; RESUME `ALL`; ALTER QUERY CSAS_S_1 OWNER TO 'User:o''hara';
+ALTER QUERY CSAS_S_1 WITH (SKIP_RECORD='orders:0:17');
 SHOW ALL TOPICS EXTENDED; SHOW QUERIES EXTENDED; SHOW TYPES; SHOW SINK CONNECTORS; SHOW CONNECTOR PLUGINS;
 DESCRIBE S EXTENDED; DESCRIBE TABLES; DESCRIBE FUNCTION ABS; DESCRIBE CONNECTOR `a-b`; DESCRIBE FUNCTION;
 EXPLAIN CTAS_T_3; EXPLAIN SELECT A FROM S;
@@ -91,7 +92,7 @@ def test_the_parts_of_a_query():
         ("-a->b[1] * c", "(-((a->b)[1])) * c"),
         ("a OR NOT b = c AND a", "a OR ((NOT (b = c)) AND a)"),
         ("a BETWEEN b AND c AND a", "(a BETWEEN b AND c) AND a"),
-        ("a || b + c", "CONCAT(a, b + c)"),
+        ("a || b + c", "a || (b + c)"),
         ("a != b", "a <> b"),
         ("-a::INT * b->c::DECIMAL(4, 2)", "(-CAST(a AS INT)) * CAST(b->c AS DECIMAL(4, 2))"),
         ("a + INTERVAL 2 hours - interval '1' Day < b", "((a + INTERVAL '2 HOURS') - INTERVAL '1 DAY') < b"),

@@ -16,9 +16,20 @@ from barnabas.sql.errors import SqlError
 
 SECRET_KEY: Final = b"secret"
 COMMAND_PREFIX: Final = b"command/"
-VERSION: Final = 1
+VERSION: Final = 2
+"""The highest that this release reads. Only a command with `remedies` has it, so that no older server ignores them."""
 _MARKS: Final = ("this.query.needs.barnabas.0.4", "this.query.needs.barnabas.0.5")
 """Releases 0.4 to 0.6 stored these among a query's properties. They are no settings."""
+
+
+class Remedy(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What becomes of records that a query cannot process. `skipped` has topics, partitions and offsets."""
+
+    skipped: tuple[tuple[str, int, int], ...] = ()
+    dead_letters: str = ""
+
+    def after(self, earlier: Remedy) -> Remedy:
+        return Remedy((*earlier.skipped, *self.skipped), self.dead_letters or earlier.dead_letters)
 
 
 class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -33,6 +44,7 @@ class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
     topic_configs: dict[str, str] = {}
     """For the topics that are created for it."""
     owner: Owner | None = None
+    remedy: Remedy = Remedy()
 
 
 class Command(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -51,6 +63,8 @@ class Command(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     resumed: tuple[str, ...] = ()
     owners: dict[str, Owner | None] = {}
     """The new owners of queries, by their ids."""
+    remedies: dict[str, Remedy] = {}
+    """By the ids of queries. Each adds to those before it."""
     clears: bool = False
     """Whether it empties the catalog."""
 

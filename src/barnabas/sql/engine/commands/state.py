@@ -6,6 +6,7 @@ that it cannot read replays no later one. It would otherwise run queries on a ca
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import Final
 
 import msgspec
@@ -14,7 +15,7 @@ from msgspec.structs import replace
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.permissions import Permission, on_topic
 from barnabas.sql.catalog import Catalog, QueryPlan, plans
-from barnabas.sql.engine.commands.records import COMMAND_PREFIX, SECRET_KEY, Command, Launch, decode
+from barnabas.sql.engine.commands.records import COMMAND_PREFIX, SECRET_KEY, Command, Launch, Remedy, decode
 from barnabas.streams.topology.timing import reachable
 
 
@@ -34,13 +35,24 @@ def _holds_back(query: QueryPlan) -> bool:
     )
 
 
+def _moves_keys(query: QueryPlan) -> bool:
+    """A grouping by the stream's own key does not."""
+    steps = [it for it in plans.all_steps(query.steps) if isinstance(it, plans.Rekey | plans.Repartition)]
+    return any(
+        isinstance(step, plans.Rekey) and not (isinstance(after, plans.Repartition) and after.keeps_keys)
+        for step, after in pairwise([*steps, None])
+    )
+
+
 class Persistent(msgspec.Struct, frozen=True):
-    """A query that should run. `number` is that of the last command that has set its plan or its owner."""
+    """A query that should run. `number` is that of the last command that has set its plan, owner or remedy."""
 
     plan: QueryPlan
     launch: Launch
     number: int
     is_paused: bool = False
+    resumes: int = 0
+    """How often RESUME has named it."""
 
 
 class Outcome(msgspec.Struct, frozen=True):
@@ -103,7 +115,7 @@ class State:
         writers = self._writers.get(topic, {}).values()
         return topic not in later and any(
             len(writers) > 1
-            or any(isinstance(step, plans.Rekey) for step in plans.all_steps(plan.steps))
+            or _moves_keys(plan)
             or any(self._is_shuffled(source.topic, (*later, topic)) for source in plan.sources)
             for plan in writers
             if plan.target is not None and plan.target.kind == "STREAM"
@@ -116,7 +128,7 @@ class State:
             and topic not in later
             and all(
                 not plan.is_insert
-                and not any(isinstance(step, plans.Rekey) for step in plans.all_steps(plan.steps))
+                and not _moves_keys(plan)
                 and all(self._keeps_keys(source.topic, (*later, topic)) for source in plan.sources)
                 for plan in writers
             )
@@ -155,7 +167,14 @@ class State:
             if change.query.target is not None:
                 self._writers.setdefault(change.query.target.topic, {})[launch.application] = change.query
         for id in (*command.paused, *command.resumed):
-            self.queries[id] = replace(self.queries[id], is_paused=id in command.paused)
+            query = self.queries[id]
+            self.queries[id] = replace(
+                query, is_paused=id in command.paused, resumes=query.resumes + (id in command.resumed)
+            )
+        for id, remedy in command.remedies.items():
+            query = self.queries[id]
+            mended = replace(query.launch, remedy=remedy.after(query.launch.remedy))
+            self.queries[id] = replace(query, launch=mended, number=command.number)
         for id, owner in command.owners.items():
             query = self.queries[id]
             self.queries[id] = replace(query, launch=replace(query.launch, owner=owner), number=command.number)
@@ -171,9 +190,8 @@ class State:
 
     def _topics(self, command: Command) -> tuple[str, ...]:
         change = command.change
-        plans = [
-            self.queries[id].plan for id in (*change.terminated, *command.paused, *command.resumed, *command.owners)
-        ]
+        ids = (*change.terminated, *command.paused, *command.resumed, *command.owners, *command.remedies)
+        plans = [self.queries[id].plan for id in ids]
         topics = {topic for plan in (*plans, change.query) if plan is not None for topic in topics_of(plan)}
         sources = (change.source, self.catalog.sources.get(change.dropped_source or ""))
         return tuple(sorted(topics | {source.topic for source in sources if source is not None}))
@@ -183,6 +201,11 @@ def needs_of(plan: QueryPlan) -> set[Permission]:
     """To start or see it."""
     reads = {on_topic(AclOperation.READ, source.topic) for source in plan.sources}
     return reads if plan.target is None else reads | {on_topic(AclOperation.WRITE, plan.target.topic)}
+
+
+def needs_of_owner(plan: QueryPlan, remedy: Remedy) -> set[Permission]:
+    """To keep it running."""
+    return needs_of(plan) | ({on_topic(AclOperation.WRITE, remedy.dead_letters)} if remedy.dead_letters else set())
 
 
 def topics_of(plan: QueryPlan) -> list[str]:

@@ -12,12 +12,16 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.schemas.change_headers import NO_SECRET, Seals
 from barnabas.sql.catalog import QueryPlan
 from barnabas.sql.catalog.plans import Read, all_steps
+from barnabas.sql.engine.commands.records import Remedy
 from barnabas.sql.engine.commands.state import Origin
 from barnabas.sql.engine.processing_log import ProcessingLog
 from barnabas.sql.engine.settings import Properties
+from barnabas.sql.engine.stops import stopping, topic_for_late_rows
 from barnabas.sql.errors import SqlError
 from barnabas.sql.execution import build
+from barnabas.sql.execution.guesses import wheres
 from barnabas.streams.app import App
+from barnabas.streams.policies import Reported
 from barnabas.streams.topology.topology import Topology
 
 KEYS_CURE: Final = "Run SET 'barnabas.sql.input.keys'='repartition';"
@@ -42,9 +46,16 @@ def application_of(
     state_dir: str = "",
     replicas: int | None = None,
     topic_configs: dict[str, str] | None = None,
+    remedy: Remedy = Remedy(),  # noqa: B008 - it is frozen
 ) -> App:
     """Raises SqlError and TopologyError."""
     on_undecodable, on_error = processing_log.policies(plan.id, properties, [each.topic for each in plan.sources])
+    if plan.dialect.stops_at_failures:
+        report = on_error.function if isinstance(on_error, Reported) else lambda error, record: None
+        late = topic_for_late_rows(plan, name, remedy.dead_letters)
+        on_undecodable = on_error = stopping(
+            plan, properties, wheres(plan, registry), report, dead_letters=remedy.dead_letters, late=late
+        )
     idle, session = properties["ksql.streams.max.task.idle.ms"], properties["ksql.streams.session.timeout.ms"]
     if idle < 0 and any(isinstance(it, Read) and it.is_loaded_first for it in all_steps(plan.steps)):
         raise SqlError("A negative max.task.idle.ms turns all waiting off, so the query cannot load its tables first.")
@@ -80,7 +91,10 @@ def application_of(
 
 def chained(app: App, derived: Mapping[str, Origin]) -> Topology:
     """The topology of a query whose `derived_inputs` are these."""
+    keeps_keys = all(it.keeps_keys for it in derived.values())
     for node in app._graph.nodes.values():
         if node.source is not None and node.source.topic in derived:
             node.source = replace(node.source, is_derived=True, **asdict(derived[node.source.topic]))
+        elif node.source is not None and node.source.keeps_keys and not keeps_keys:
+            node.source = replace(node.source, keeps_keys=False)
     return app.topology()

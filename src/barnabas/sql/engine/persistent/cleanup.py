@@ -18,12 +18,13 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.environment import in_thread
 from barnabas.runtime.logging import get_logger
 from barnabas.service.backoff import retry
+from barnabas.streams.policies import dead_letter_topic
 from barnabas.streams.runtime.waiting import is_passing
 
 log = get_logger(__name__)
 
 _GONE: Final = (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-_ENDINGS: Final = ("-changelog", "-repartition", "-status")
+_ENDINGS: Final = ("-changelog", "-repartition", "-status", dead_letter_topic(""))
 _LONGEST_PAUSE: Final = 2.0
 
 

@@ -1,7 +1,11 @@
-"""Runs this server's instance of each persistent query, and starts it again when it fails."""
+"""Runs this server's instance of each persistent query, and starts it again when it fails.
+
+A query that a record has stopped would only meet that record again. So it waits for a statement.
+"""
 
 from __future__ import annotations
 
+import dataclasses
 from collections import deque
 from collections.abc import Collection, Mapping
 from functools import partial
@@ -19,11 +23,12 @@ from barnabas.service.changes import Changes
 from barnabas.service.renamed_topics import belongs_to_service
 from barnabas.sql.catalog import QueryPlan
 from barnabas.sql.engine.commands.log import CommandLog
-from barnabas.sql.engine.commands.state import Origin, Persistent, needs_of, topics_of
+from barnabas.sql.engine.commands.state import Origin, Persistent, needs_of_owner, topics_of
 from barnabas.sql.engine.persistent.applications import KEYS_CURE, application_of, chained
 from barnabas.sql.engine.persistent.cleanup import clean_up, with_leftovers
 from barnabas.sql.engine.processing_log import ProcessingLog
 from barnabas.sql.engine.settings import EngineSettings, Properties
+from barnabas.sql.engine.stops import Stopped
 from barnabas.sql.engine.users import Link
 from barnabas.sql.errors import SqlError
 from barnabas.streams.errors import StreamsError, TopologyError
@@ -61,6 +66,7 @@ class Run:
         self.restarts = 0
         self.is_failing = False
         """From a failure until the next start has passed its checks."""
+        self.stop: Stopped | None = None
         self.attempt = trio.CancelScope()
 
     @property
@@ -69,11 +75,16 @@ class Run:
 
     def follow(self, query: Persistent) -> None:
         """A new plan needs a new instance."""
-        if query.number != self.query.number:
+        if query.number != self.query.number or (self.stop and query.resumes != self.query.resumes):
             self.attempt.cancel()
+            self.forget_stop()
         self.query = query
         if self.instance is not None:
             (self.instance.pause if query.is_paused else self.instance.resume)()
+
+    def forget_stop(self) -> None:
+        if self.stop is not None:
+            self.stop, self.is_failing = None, False
 
 
 class Supervisor:
@@ -160,7 +171,10 @@ class Supervisor:
         while application not in self._commands.state.ended:
             began = trio.current_time()
             with trio.CancelScope() as run.attempt:
+                run.forget_stop()
                 await self._run_until_failure(run)
+                if run.stop is not None:
+                    await trio.sleep_forever()
                 retries = 0 if trio.current_time() - began > longest else retries
                 await trio.sleep(pause_after(retries, first, longest) if retries else first)
                 retries, run.restarts = retries + 1, run.restarts + 1
@@ -177,7 +191,10 @@ class Supervisor:
             rights = OwnerRights(self.owners, run.query.launch.owner)
             instance = run.instance = await self._new_instance(run)
             run.follow(run.query)
-            async with rights.watched(needs_of(run.query.plan)), instance.in_trio() as ended:
+            async with (
+                rights.watched(needs_of_owner(run.query.plan, run.query.launch.remedy)),
+                instance.in_trio() as ended,
+            ):
                 run.is_failing, name = False, instance.name
                 await ended.wait()
         except Exception as error:  # noqa: BLE001 - logged and shown: one query must not end the others
@@ -185,7 +202,7 @@ class Supervisor:
             (log.error if expected else log.exception)("a query has failed", query=query_id, reason=str(error))
             self._processing_log.report_failure(query_id, name, error)
             run.failures.append(Failure(self._environment.clock(), _explained(error)))
-            run.is_failing = True
+            run.is_failing, run.stop = True, error if isinstance(error, Stopped) else None
         finally:
             run.instance = None
             self._changes.announce()
@@ -204,6 +221,7 @@ class Supervisor:
             state_dir=self._state_dir,
             replicas=settings.properties["ksql.internal.topic.replicas"] or min(brokers, _USUAL_REPLICAS) or None,
             topic_configs=query.launch.topic_configs,
+            remedy=query.launch.remedy,
         )
         run.topology = chained(app, run.derived)
         run.writers = writers_in(describe(run.topology))
@@ -211,7 +229,7 @@ class Supervisor:
         on_refused = None if properties["ksql.fail.on.production.error"] else report
         program = Program(
             run.topology,
-            app.policies,
+            dataclasses.replace(app.policies, skipped=frozenset(query.launch.remedy.skipped)),
             (),
             app.settings,
             partial(self._first_offsets, query),

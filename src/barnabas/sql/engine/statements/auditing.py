@@ -13,7 +13,7 @@ def audit_statement(session: Session, statement: tree.Statement) -> AbstractCont
     match statement:
         case tree.InsertInto() | tree.InsertValues():
             name = statement.target
-        case tree.Terminate() | tree.Pause() | tree.Resume() | tree.AlterQuery():
+        case tree.Terminate() | tree.Pause() | tree.Resume() | tree.AlterQuery() | tree.MendQuery():
             name = statement.query_id or "ALL"
         case (
             tree.CreateSource()

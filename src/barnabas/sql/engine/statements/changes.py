@@ -27,21 +27,22 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.service.access.owners import Owner
 from barnabas.sql.catalog import Catalog, Change, QueryPlan, Source
 from barnabas.sql.engine.cautions import about_bare_bytes, about_formats, about_limits, about_units, cautions
-from barnabas.sql.engine.commands.records import VERSION, Command, Launch
-from barnabas.sql.engine.commands.state import needs_of
+from barnabas.sql.engine.commands.records import VERSION, Command, Launch, Remedy
+from barnabas.sql.engine.commands.state import needs_of_owner
 from barnabas.sql.engine.context import Request
-from barnabas.sql.engine.facts import check_open, check_registry, partitions_of, registry_of
+from barnabas.sql.engine.facts import check_open, check_registry, check_writable, partitions_of, registry_of
 from barnabas.sql.engine.newer_tables import about_newer_tables
 from barnabas.sql.engine.persistent.applications import application_name, application_of
 from barnabas.sql.engine.refusals import Refused, forbidden, too_many
 from barnabas.sql.engine.results import Entity, add_warnings, entity, warning
+from barnabas.sql.engine.settings import Properties
+from barnabas.sql.engine.statements.remedies import remedy_of
 from barnabas.sql.engine.visibility import controlled_plans, is_administrator, plan_for, visible_plans
 from barnabas.sql.errors import SqlError, not_found
 from barnabas.sql.execution.guesses import about_guesses
 from barnabas.sql.formats.schemas import register, subject_of
 from barnabas.sql.language import statements as tree
 from barnabas.sql.language.printing import quote
-from barnabas.sql.planning.deviations import deviations
 from barnabas.sql.planning.upgrades import warnings_about
 from barnabas.streams.topology.description import describe, objections
 from barnabas.streams.topology.topology import Topology
@@ -81,15 +82,21 @@ async def change(request: Request, statement: tree.Statement) -> Entity:
                 break
     result = _status(command, number)
     add_warnings(result, (*newer, *warnings_about(command.change, catalog)))
-    await _finish(request, [running[id] for id in command.change.terminated], result, command.launch)
+    begun = command.launch or next((running[id] for id in command.remedies), None)
+    await _finish(request, [running[id] for id in command.change.terminated], result, begun)
     if command.change.delete_topic and command.change.dropped_source:
         await _delete_topic(request, catalog.sources[command.change.dropped_source])
     if query is not None:
         add_warnings(result, (*cautions(commands.state, query), *about_limits(query), *about_guesses(query)))
-        add_warnings(result, (*_about_misfits(request, query), *deviations(query.steps)))
+        add_warnings(result, _about_misfits(request, query))
     if written := command.change.source or (query and query.target):
         add_warnings(result, (*about_bare_bytes(written), *about_units(written)))
-        add_warnings(result, () if written.is_read_only else about_formats(written))
+        add_warnings(
+            result,
+            ()
+            if written.is_read_only
+            else about_formats(written, query.dialect if query else request.properties.dialect),
+        )
     if command.launch and not request.context.settings.is_server:
         add_warnings(result, ["Without a server, this query runs only until the shell ends."])
     return result
@@ -98,7 +105,7 @@ async def change(request: Request, statement: tree.Statement) -> Entity:
 def _about_misfits(request: Request, query: QueryPlan) -> list[str]:
     """Where the user finds the records that a guess has not foreseen."""
     context, topics = request.context, sorted({each.topic for each in query.sources if each.is_guessed})
-    if not topics or query.target is None:
+    if not topics or query.target is None or query.dialect.stops_at_failures:
         return []
     where = "The shell warns of such records at its next prompt, and when it ends."
     if context.settings.is_server:
@@ -138,13 +145,6 @@ async def clear(request: Request, patterns: Sequence[str]) -> Entity:
     return result
 
 
-async def check_writable(request: Request, topic: str) -> None:
-    """Raises SqlError for an internal topic."""
-    if request.properties["ksql.readonly.topics"].fullmatch(topic) or topic.startswith(request.context.commands.prefix):
-        raise SqlError(f"The topic {topic} is read-only (ksql.readonly.topics).")
-    await check_open(request.link, [topic])
-
-
 def topology_of(request: Request, query: QueryPlan, application: str = "query") -> Topology:
     """It is only looked at."""
     context = request.context
@@ -166,12 +166,16 @@ async def _decide(
     if isinstance(statement, tree.AlterQuery):
         owners = await _new_owner(request, statement, catalog)
         return replace(_command(request, id, number, Change("Owner changed.")), owners=owners)
+    if isinstance(statement, tree.MendQuery):
+        remedies = await _new_remedy(request, statement, catalog)
+        return replace(_command(request, id, number, Change("Query changed.")), version=VERSION, remedies=remedies)
     planned = await plan_for(request, statement, catalog, number)
     assert isinstance(planned, Change)
     await _authorise(request, planned, catalog)
     launch = None
     if planned.query is not None:
-        owner = await _owner(request, planned.query)
+        before = running.get(planned.query.id)
+        owner = await _owner(request, planned.query, before.remedy if before else Remedy())
         launch = replace(await _launch(request, planned, catalog, running, number), owner=owner)
     await _prepare_topic(request, planned, launch.topic_configs if launch else {})
     return _command(request, id, number, planned, launch=launch)
@@ -190,7 +194,7 @@ def _command(
 ) -> Command:
     user = request.session.user
     return Command(
-        version=VERSION,
+        version=1,
         number=number,
         id=id,
         token=request.context.environment.rng.randbytes(8).hex(),
@@ -236,8 +240,8 @@ async def _authorise(request: Request, change: Change, catalog: Catalog) -> None
             raise forbidden(f"Only its creator or an administrator may drop the type {change.dropped_type}.")
 
 
-async def _owner(request: Request, query: QueryPlan) -> Owner | None:
-    link, needs = request.link, needs_of(query)
+async def _owner(request: Request, query: QueryPlan, remedy: Remedy) -> Owner | None:
+    link, needs = request.link, needs_of_owner(query, remedy)
     if link.user is None or await is_administrator(link):
         return None
     assert link.user.name is not None
@@ -247,11 +251,23 @@ async def _owner(request: Request, query: QueryPlan) -> Owner | None:
 async def _new_owner(request: Request, statement: tree.AlterQuery, catalog: Catalog) -> dict[str, Owner | None]:
     if not await is_administrator(request.link):
         raise forbidden("Only an administrator may change the owner of a query.")
+    running = dict(request.context.commands.state.queries)
     [query] = await _chosen(request, statement.query_id, catalog)
+    needs = needs_of_owner(query, running[query.id].launch.remedy)
     try:
-        return {query.id: await request.context.supervisor.owners.named(statement.owner, "server", needs_of(query))}
+        return {query.id: await request.context.supervisor.owners.named(statement.owner, "server", needs)}
     except ValueError as error:
         raise SqlError(f"The owner is invalid: {error}.", statement.position) from None
+
+
+async def _new_remedy(request: Request, statement: tree.MendQuery, catalog: Catalog) -> dict[str, Remedy]:
+    running = dict(request.context.commands.state.queries)
+    [plan] = await _chosen(request, statement.query_id, catalog)
+    await _require_control(request, [plan])
+    query = running[plan.id]
+    properties = Properties(query.launch.properties, request.context.settings.properties)
+    topology = topology_of(replace(request, properties=properties), plan, query.launch.application)
+    return {plan.id: await remedy_of(request, statement, query, [*topology.inputs, *topology.repartitions])}
 
 
 async def _require_control(request: Request, queries: Sequence[QueryPlan]) -> None:
@@ -304,10 +320,10 @@ async def _for_any_time(request: Request, inputs: list[str]) -> dict[str, str]:
     return {_FUTURE: str(2**63 - 1)} if is_known else {}
 
 
-def begins_at_end(request: Request, query: QueryPlan) -> list[str]:
+def begins_at_end(request: Request, query: QueryPlan, *, is_push: bool = False) -> list[str]:
     """The topics of which a new query skips all that they have by now. A table that it keeps or joins is read whole."""
     reset = request.properties["ksql.streams.auto.offset.reset"]
-    if reset == "earliest":
+    if reset == "earliest" or (not reset and not is_push and query.dialect.starts_at_earliest):
         return []
     skips_tables = reset == "latest" and len(query.sources) == 1 and query.store is None
     return [source.topic for source in query.sources if source.kind == "STREAM" or skips_tables]
@@ -373,7 +389,7 @@ def _command_id(statement: tree.Statement) -> str:
             return f"type/{statement.name}/{'create' if isinstance(statement, tree.CreateType) else 'drop'}"
         case tree.Terminate() | tree.Pause() | tree.Resume():
             return f"{type(statement).__name__.lower()}/{(statement.query_id or 'all').upper()}/execute"
-        case tree.AlterQuery():
+        case tree.AlterQuery() | tree.MendQuery():
             return f"query/{statement.query_id.upper()}/alter"
         case _:
             raise AssertionError(statement)

@@ -63,7 +63,7 @@ async def _run(request: Request, statement: tree.Statement) -> Entity:
         case tree.DescribeAll():
             return await sources.show_sources(request, statement.kind, described=True, extended=statement.extended)
         case tree.DescribeFunction():
-            return functions.describe(statement.name)
+            return functions.describe(statement.name, request.properties.dialect)
         case tree.Explain():
             return await queries.explain_statement(request, statement)
         case tree.AssertTopic():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.engine.results import Entity, entity
 from barnabas.sql.functions import all_functions, find_function
 
@@ -11,8 +12,8 @@ def show() -> Entity:
     return entity("function_names", functions=listed)
 
 
-def describe(name: str) -> Entity:
-    function = find_function(name)
+def describe(name: str, dialect: Dialect) -> Entity:
+    function = find_function(name, dialect)
     variants = [
         {
             "arguments": [

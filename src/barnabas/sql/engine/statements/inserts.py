@@ -12,8 +12,7 @@ from barnabas.client.producer.receipts import Receipt
 from barnabas.protocol.acls import AclOperation
 from barnabas.sql.catalog import Source
 from barnabas.sql.engine.context import Request
-from barnabas.sql.engine.facts import check_registry, partitions_of
-from barnabas.sql.engine.statements.changes import check_writable
+from barnabas.sql.engine.facts import check_registry, check_writable, partitions_of
 from barnabas.sql.engine.visibility import visible_part
 from barnabas.sql.errors import SqlError, did_you_mean, not_found
 from barnabas.sql.execution import codecs_of
@@ -34,9 +33,12 @@ class Target:
         self.source: Final = source
         self._request: Final = request
         self._producer: Final = producer
-        self._codecs: Final = codecs_of(source, request.link.registry)
+        dialect = request.properties.dialect
+        self._codecs: Final = codecs_of(source, request.link.registry, dialect=dialect)
         fields = (*source.key_columns, *source.value_columns)
-        self._converters: Final = {each.name: converter(each.type) for each in fields} | {"ROWTIME": converter(BIGINT)}
+        self._converters: Final = {each.name: converter(each.type, dialect=dialect) for each in fields} | {
+            "ROWTIME": converter(BIGINT, dialect=dialect)
+        }
 
     async def insert(self, objects: Sequence[object]) -> list[str | None]:
         """Write a row for each JSON object, in order. Returns None for each that the brokers have, or else why not."""

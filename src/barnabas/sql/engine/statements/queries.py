@@ -9,6 +9,7 @@ from typing import Any
 import trio
 
 from barnabas.client.errors import ClientError
+from barnabas.protocol.acls import AclOperation
 from barnabas.sql.catalog import Change, QueryPlan
 from barnabas.sql.engine.commands.state import Persistent
 from barnabas.sql.engine.context import Context, Request
@@ -16,6 +17,7 @@ from barnabas.sql.engine.open_queries import Listed
 from barnabas.sql.engine.results import Entity, entity
 from barnabas.sql.engine.statements.changes import topology_of
 from barnabas.sql.engine.statements.columns import column_json
+from barnabas.sql.engine.stops import topic_for_late_rows
 from barnabas.sql.engine.visibility import plan_for, visible_plans
 from barnabas.sql.errors import SqlError, not_found
 from barnabas.sql.language import statements as tree
@@ -39,7 +41,7 @@ async def show_queries(request: Request, *, extended: bool) -> Entity:
     queries = await visible_queries(request)
     pushes = [each for each in request.context.open_queries.listed.values() if each.belongs_to(request.session.user)]
     if not extended:
-        listed = await summaries(request.context, queries)
+        listed = await summaries(request, queries)
         for summary, query in zip(listed, queries, strict=True):
             if request.link.user is not None or query.launch.owner:
                 summary["owner"] = query.launch.owner and query.launch.owner.name
@@ -48,10 +50,12 @@ async def show_queries(request: Request, *, extended: bool) -> Entity:
     return entity("query_descriptions", queryDescriptions=[*described, *map(_push_description, pushes)])
 
 
-async def summaries(context: Context, queries: Sequence[Persistent]) -> list[Json]:
+async def summaries(request: Request, queries: Sequence[Persistent]) -> list[Json]:
     """In the order of the queries."""
+    context = request.context
     states: dict[str, list[str]] = {}
-    troubles: dict[str, dict[str, list[str]]] = {}
+    troubles: dict[str, Json] = {}
+    stops = {query.plan.id: await stop_of(request, query) for query in queries}
 
     async def ask(query: Persistent) -> None:
         others = await _other_instances(context, query)
@@ -60,6 +64,7 @@ async def summaries(context: Context, queries: Sequence[Persistent]) -> list[Jso
         troubles[query.plan.id] = {
             "losses": [loss.problem for loss in losses_of(it.steps for it in live)],
             "warnings": sorted({it.warning for it in live if it.warning}),
+            "stop": stops[query.plan.id],
         }
 
     async with trio.open_nursery() as nursery:
@@ -124,7 +129,19 @@ async def _running(request: Request, query: Persistent) -> Json:
         "queryWarnings": await warnings_of(context, query),
         "state": _overall(list(states.values())),
         "queryErrors": [{"timestamp": int(at * 1000), "errorMessage": why, "type": "UNKNOWN"} for at, why in failures],
+        "stop": await stop_of(request, query),
+        "deadLetterTopic": topic_for_late_rows(query.plan, query.launch.application, query.launch.remedy.dead_letters),
+        "skippedRecords": [":".join(map(str, it)) for it in query.launch.remedy.skipped],
     }
+
+
+async def stop_of(request: Request, query: Persistent) -> Json | None:
+    """Each server meets the record when it takes over the task. An administrator sees a query, but not its values."""
+    run = request.context.supervisor.runs.get(query.launch.application)
+    if run is None or (stop := run.stop) is None:
+        return None
+    topics = {source.topic for source in query.plan.sources}
+    return stop.json(with_values=topics == await request.link.allowed(AclOperation.READ, topics))
 
 
 async def watermarks_of(request: Request, query: Persistent) -> list[Json]:

@@ -52,7 +52,7 @@ async def show_sources(request: Request, kind: str, *, described: bool, extended
 
 async def describe_source(request: Request, name: str, *, extended: bool) -> Entity:
     sources = request.catalog.sources
-    source = sources.get(name) or await guess_source(request.link, name)
+    source = sources.get(name) or await guess_source(request, name)
     described = await describe_sources(request, [source] if source else [], extended=extended)
     if not described:
         names = [source.name for source in await _visible(request, sources.values())]
@@ -71,7 +71,7 @@ async def describe_sources(request: Request, sources: Sequence[Source], *, exten
     sources = await _visible(request, sources)
     names = {source.name for source in sources}
     queries = [query for query in await visible_queries(request) if names & (_read_by(query) | _written_by(query))]
-    summary_of = dict(zip((query.plan.id for query in queries), await summaries(request.context, queries), strict=True))
+    summary_of = dict(zip((query.plan.id for query in queries), await summaries(request, queries), strict=True))
     topics = await describe(request.link, {source.topic for source in sources if extended}, with_retention=False)
     seen = await visible_plans(request.link, origins.values())
     described = []

@@ -27,7 +27,6 @@ from barnabas.sql.execution import pull_rows
 from barnabas.sql.formats import codec
 from barnabas.sql.language.expressions import Call, Like, walk
 from barnabas.sql.planning import PullQuery
-from barnabas.sql.planning.deviations import deviations
 from barnabas.streams.queries.questions import Found
 from barnabas.streams.serdes import Windowed
 from barnabas.streams.state.timed import EARLIEST, FOREVER
@@ -58,10 +57,8 @@ class Reader:
         self._spec: Final = spec
         self.key_serde: Final = spec.key.for_store(is_key=True)
         self._value_serde: Final = spec.value.for_store(is_key=False)
-        self._rows: Final = pull_rows(query.steps)
+        self._rows: Final = pull_rows(query)
         self.is_quick: Final = not any(map(_may_be_slow, query.steps))
-        # The steps before WHERE and SELECT belong to the table's own query.
-        self.caution: Final = " ".join(deviations(query.steps[-2:]))
 
     def rows_of(self, entries: Sequence[Found], query: Rows) -> list[Row]:
         """Tells the `query` of the entries for which an expression has failed."""
@@ -81,7 +78,9 @@ class Reader:
         """A key's partition comes from its bytes in the table's format, or in that of a repartition topic."""
         source, encoders = self.query.source, [self.key_serde.encode]
         if not source.key_format.needs_registry:
-            encoders.append(codec(source.key_format, source.key_columns, is_key=True).encode)
+            encoders.append(
+                codec(source.key_format, source.key_columns, is_key=True, dialect=self.query.table_dialect).encode
+            )
         return {partition_for_key(encode(key) or b"", count) for key in keys for encode in encoders}
 
     def _end(self, entry: Found) -> int:
@@ -111,7 +110,6 @@ class Pull:
         self._partition = 0
         self._is_done = keys is not None and not keys
         self.rows: Final = Rows(id, "pull", reader.columns, self._fetch, reader.query.limit)
-        self.rows.caution = reader.caution
 
     async def _fetch(self) -> list[Row] | None:
         if self._is_done:

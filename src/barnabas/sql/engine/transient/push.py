@@ -24,14 +24,13 @@ from barnabas.sql.engine.facts import check_open, check_registry, partitions_of
 from barnabas.sql.engine.persistent.applications import KEYS_CURE, chained
 from barnabas.sql.engine.results import MISSED, Row, Rows
 from barnabas.sql.engine.statements.changes import begins_at_end
+from barnabas.sql.engine.stops import Stopped, stopping
 from barnabas.sql.engine.transient.pipeline import News, Pipeline, Turn
 from barnabas.sql.engine.transient.troubles import TopicWatch, outlast
-from barnabas.sql.errors import Remark
+from barnabas.sql.errors import Remark, SqlError
 from barnabas.sql.execution import build_push
-from barnabas.sql.execution.guesses import Where, about_guesses, wheres
-from barnabas.sql.formats.guessed import MISFIT
+from barnabas.sql.execution.guesses import Where, about_guesses, is_asked_for, wheres
 from barnabas.sql.planning import PushQuery
-from barnabas.sql.planning.deviations import deviations
 from barnabas.sql.planning.pipeline import repartitioned
 from barnabas.streams.app import App
 from barnabas.streams.errors import LateRecord, MisplacedKeys, RecordError, UndecodableInput
@@ -130,14 +129,14 @@ class _Push:
         self._watch = TopicWatch(request.link, counts)
         self.rows.doubts.append(await request.context.truncations.doubt(partitions, afresh=True))
         derived = request.context.commands.state.derived_inputs(query.plan)
-        skipped = [] if query.stops_at_end else begins_at_end(request, query.plan)
+        skipped = [] if query.stops_at_end else begins_at_end(request, query.plan, is_push=True)
         app = await self._worker.run(partial(self._app, query))
         if await self._has_misplaced_keys(app, counts, skipped):
             moved = replace(query, plan=replace(query.plan, steps=repartitioned(query.plan.steps)))
             app = await self._worker.run(partial(self._app, moved))
         self._pipeline = await self._worker.run(partial(self._build, app, counts, derived))
         self.rows.doubts.append(lambda: " ".join(self._pipeline.losses()))
-        warnings = [*about_guesses(query.plan), *about_limits(query.plan), *deviations(query.plan.steps)]
+        warnings = [*about_guesses(query.plan), *about_limits(query.plan)]
         if any(part.timing.gated or part.timing.paced for part in self._pipeline.topology.sub_topologies):
             warnings += cautions(request.context.commands.state, query.plan)
         self.rows.caution = " ".join(warnings)
@@ -250,10 +249,11 @@ class _Push:
         on_undecodable, on_error = request.context.processing_log.policies(
             self.rows.id, request.properties, [source.topic for source in query.plan.sources]
         )
-        bad, skipped = (
-            self._counting(on_undecodable, wheres(query.plan, request.link.registry)),
-            self._counting(on_error),
-        )
+        conditions = wheres(query.plan, request.link.registry)
+        bad: Policy = "stop" if on_undecodable == "stop" else self._counting(on_undecodable, conditions)
+        skipped: Policy = self._counting(on_error)
+        if query.plan.dialect.stops_at_failures:
+            bad = skipped = stopping(query.plan, request.properties, conditions, self._counting(on_error).function)
         app = App("push", on_undecodable=bad, on_future=bad, on_error=skipped, on_late=skipped, on_null=skipped)
         build_push(query, app, self._deliver, request.link.registry, request.context.settings.connections.seals)
         return app
@@ -278,10 +278,9 @@ class _Push:
             now,
         )
 
-    def _counting(self, policy: Policy, conditions: Sequence[Where] = ()) -> Policy:
+    def _counting(self, policy: Policy, conditions: Sequence[Where] = ()) -> Reported:
         def report(error: RecordError, record: ConsumerRecord | None) -> None:
-            own = [it for it in conditions if it.source.topic == error.topic and MISFIT in error.why]
-            self.rows.count(error, is_asked_for=not own or record is None or any(it.may_pass(record) for it in own))
+            self.rows.count(error, is_asked_for=is_asked_for(conditions, error, record))
             if not self._request.context.settings.is_server:
                 return  # the shell would show it twice
             if isinstance(policy, Reported) and self._request.session.user is None:
@@ -289,7 +288,7 @@ class _Push:
             elif isinstance(policy, Reported):
                 policy.function(_without_data(error), None)
 
-        return "stop" if policy == "stop" else Reported(report)
+        return Reported(report)
 
     def _open_store(self, spec: StoreSpec, partition: int) -> Store[Any, Any]:
         return spec.open(self._backend(spec.name, partition), self._budget)
@@ -306,7 +305,10 @@ class _Push:
         return self._folder.backend(name, partition)
 
     def _turn(self, news: News) -> Turn:
-        turn = self._pipeline.turn(news, self._request.context.environment.clock())
+        try:
+            turn = self._pipeline.turn(news, self._request.context.environment.clock())
+        except Stopped as stop:
+            raise SqlError(f"The query has stopped at {stop.place}: {stop.reason}") from None
         if self._budget.wants_commit and not turn.calls:
             self._pipeline.save()
         return turn

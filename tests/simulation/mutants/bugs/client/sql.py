@@ -6,7 +6,9 @@ from functools import partial
 from typing import Final
 
 from barnabas.service.topic_log import TopicLog
+from barnabas.sql.engine import stops
 from barnabas.sql.engine.commands.log import CommandLog
+from barnabas.sql.engine.commands.records import Remedy
 from barnabas.sql.engine.persistent import supervisor
 from barnabas.sql.engine.persistent.supervisor import Supervisor
 from barnabas.sql.engine.transient import routing
@@ -43,6 +45,16 @@ async def _forgets_the_starts(original, *arguments):
 
 async def _finds_nothing(*_):
     return []
+
+
+def _skips_the_next_too(original, remedy, earlier):
+    following = tuple((topic, partition, offset + 1) for topic, partition, offset in remedy.skipped)
+    return original(Remedy(remedy.skipped + following, remedy.dead_letters), earlier)
+
+
+async def _forgets_the_stop(original, supervisor, run):
+    await original(supervisor, run)
+    run.stop = None
 
 
 def _only_here(local, count, guess):
@@ -108,6 +120,27 @@ MUTANTS: Final = (
         1,
         promise="pull queries got",
         alone=story.a_standby_answers_for_a_dead_owner,
+    ),
+    _bug(
+        "sql: a query passes over a record that it cannot read",
+        (Patch(stops, "is_failure", lambda error: False),),
+        1,
+        promise="have passed over",
+        alone=story.a_query_stops_and_goes_on,
+    ),
+    _bug(
+        "sql: skipping a record costs the next one too",
+        (wrapped(Remedy, "after", _skips_the_next_too),),
+        1,
+        promise="has the totals",
+        alone=story.a_query_stops_and_goes_on,
+    ),
+    _bug(
+        "sql: a stopped query meets its record again and again",
+        (wrapped(Supervisor, "_run_until_failure", _forgets_the_stop),),
+        1,
+        promise="starts again unasked",
+        alone=story.a_query_stops_and_goes_on,
     ),
     _in_a_replay(
         "a subquery's new keys stay in their old partitions",
