@@ -25,7 +25,8 @@ class Dialect(msgspec.Struct, frozen=True):
     """Casts round, doubles fail where they have no result, NaN is the largest number, and bytes have no sign. In ksqlDB
     all that is as in Java."""
     has_standard_functions: bool = True
-    """A call gets the signatures that follow PostgreSQL, where a function has two sets. A limit fails, and never cuts."""
+    """Where a function has two sets of signatures, a call gets those that follow PostgreSQL. A limit fails, and never
+    cuts."""
 
     # Groups, joins and starts
 
@@ -46,6 +47,12 @@ class Dialect(msgspec.Struct, frozen=True):
 
     stops_at_failures: bool = True
     """A record that cannot be read or computed stops the query. In ksqlDB it is skipped, or its value is NULL."""
+    reads_exactly: bool = True
+    """A value that its column cannot hold is an error, and "" among numbers is NULL. ksqlDB cuts 19.99 to 19."""
+    guesses_safely: bool = True
+    """A guessed column changes and hides no value, and a pull query guesses from all that it reads."""
+    starts_at_earliest: bool = True
+    """A new persistent query reads its topics from the start. In ksqlDB it begins at their end."""
 
 
 STANDARD: Final = Dialect()

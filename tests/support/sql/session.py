@@ -3,6 +3,7 @@
 from collections import defaultdict
 
 from barnabas.sql.catalog import Catalog, Change, decode_change, encode_change
+from barnabas.sql.dialect import DIALECT, DIALECTS
 from barnabas.sql.execution import build, build_push, codecs_of, pull_rows
 from barnabas.sql.language.parser import parse
 from barnabas.sql.language.scripts import split
@@ -14,7 +15,11 @@ from barnabas.streams.state.ordered import Span
 
 
 class Session:
-    def __init__(self, script="", **facts):
+    """As on a server, a failure stops a query in the standard dialect. With `skips`, it goes on in both."""
+
+    def __init__(self, script="", *, dialect="standard", skips=False, **facts):
+        self.dialect = dialect
+        self._skips = skips
         self.catalog = Catalog()
         self.topics = {}
         self.drivers = {}
@@ -25,8 +30,10 @@ class Session:
         self.run(script)
 
     def plan(self, text):
-        facts = Facts(topics=self.topics, number=self._number, **{"assumes_topics": True, **self._facts})
-        return plan(parse(text), self.catalog, facts)
+        given = self._facts.get("properties", {})
+        facts = {"assumes_topics": True, **self._facts, "properties": {DIALECT: self.dialect, **given}}
+        facts["defaulted"] = frozenset({*facts.get("defaulted", ()), *({DIALECT} - given.keys())})
+        return plan(parse(text), self.catalog, Facts(topics=self.topics, number=self._number, **facts))
 
     def run(self, script):
         outcome = None
@@ -46,9 +53,17 @@ class Session:
         for id in change.terminated:
             del self.drivers[id]
         if change.query:
-            app = App(change.query.id, on_error="skip", on_undecodable="skip")
+            app = self._app(change.query)
             build(change.query, app)
             self._start(change.query, app)
+
+    def _app(self, query):
+        policy = "stop" if query.dialect.stops_at_failures and not self._skips else "skip"
+        return App(query.id, on_error=policy, on_undecodable=policy, on_null=policy, on_late="skip", on_future="skip")
+
+    def _codecs(self, source):
+        query = self.catalog.own_query(source.name)
+        return codecs_of(source, dialect=query.dialect if query else DIALECTS[self.dialect])
 
     def _start(self, query, app):
         """A replaced query's stores get the bytes of the old ones, as from their changelogs."""
@@ -63,7 +78,7 @@ class Session:
     def push(self, text):
         """Starts a push query. Returns the list to which its rows come, each with whether it is a deletion."""
         query, rows = self.plan(text), []
-        app = App(query.plan.id, on_error="skip", on_undecodable="skip")
+        app = self._app(query.plan)
         build_push(query, app, lambda new, deleted: rows.extend(zip(map(tuple, new), deleted, strict=True)))
         self._number += 1
         self._start(query.plan, app)
@@ -75,7 +90,7 @@ class Session:
         key = key if key is None or isinstance(key, tuple | Windowed) else (key,)
         key, value = (
             item if item is None or isinstance(item, bytes) else serde.encode(item)
-            for serde, item in zip(codecs_of(source), (key, value), strict=True)
+            for serde, item in zip(self._codecs(source), (key, value), strict=True)
         )
         self._append(source.topic, key, value, timestamp, headers)
 
@@ -91,9 +106,9 @@ class Session:
     def records(self, name):
         """The key, the value and the timestamp of all that a source's topic has got."""
         source = self.catalog.sources[name]
-        of_keys, of_values = codecs_of(source)
+        of_keys, of_values = self._codecs(source)
         return [
-            (key and of_keys.decode(key), value and of_values.decode(value), timestamp)
+            (_decoded(of_keys, key), _decoded(of_values, value), timestamp)
             for key, value, timestamp in self._written[source.topic]
         ]
 
@@ -122,7 +137,11 @@ class Session:
         if query.keys is not None:
             entries = [entry for entry in entries if getattr(entry[0], "key", entry[0]) in query.keys]
         columns = ([entry[part] for entry in entries] for part in range(3))
-        return [tuple(row) for row in pull_rows(query.steps)(*columns)]
+        return [tuple(row) for row in pull_rows(query)(*columns)]
+
+
+def _decoded(serde, data):
+    return None if data is None else serde.decode(data)
 
 
 def _flat(key):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from pathlib import Path
 from typing import Annotated
@@ -28,19 +29,25 @@ def run_test(
     """Run statements over records from a file, without a broker.
 
     Without --output, print every record that the queries write, in the layout of that file. Exits with 1 if a statement
-    is refused, or if the records differ from the expected ones.
+    is refused, if a query stops at a record, or if the records differ from the expected ones.
+
+    BARNABAS_SQL_DIALECT=ksqldb in the environment chooses ksqlDB's dialect, as SET 'barnabas.sql.dialect' does.
     """
     require_extra()
     from barnabas.sql import runner  # noqa: PLC0415 - the extra `sql`
+    from barnabas.sql.dialect import DIALECTS  # noqa: PLC0415
     from barnabas.sql.errors import SqlError  # noqa: PLC0415
 
+    dialect = os.environ.get("BARNABAS_SQL_DIALECT", "").lower() or "standard"
+    if dialect not in DIALECTS:
+        raise CommandError(f"BARNABAS_SQL_DIALECT must be {' or '.join(DIALECTS)}, not {dialect}")
     try:
         expected = None if outputs is None else runner.read_outputs(_read(outputs).encode())
     except runner.FileError as error:
         raise CommandError(f"{outputs}: {error}") from None
     try:
         given = runner.Inputs([]) if inputs is None else runner.read_inputs(_read(inputs).encode())
-        result = runner.run(_read(statements), given)
+        result = runner.run(_read(statements), given, dialect)
     except runner.FileError as error:
         raise CommandError(f"{inputs}: {error}") from None
     except SqlError as error:

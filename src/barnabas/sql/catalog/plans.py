@@ -19,7 +19,10 @@ from barnabas.sql.formats import Format
 from barnabas.sql.language.expressions import Expression
 from barnabas.sql.types import Field, SqlType
 
-PLAN_VERSION: Final = 1
+PLAN_VERSION: Final = 2
+"""The highest that this release runs."""
+VERSIONS: Final[dict[DialectName, int]] = {"ksqldb": 1, "standard": 2}
+"""A release that knows only version 1 would run any plan in ksqlDB's dialect."""
 
 
 class Computed(msgspec.Struct, frozen=True):
@@ -79,7 +82,7 @@ class Expose(_Step, frozen=True):
 
 
 class Rekey(_Step, frozen=True):
-    """Replaces the key, with its window. For a grouping, it drops rows with a NULL in any part of the key."""
+    """Replaces the key, with its window. In ksqlDB's dialect, a grouping drops rows with a NULL in the key."""
 
     key: tuple[Computed, ...]
     is_grouping: bool = False
@@ -92,6 +95,8 @@ class Repartition(_Step, frozen=True):
     format: Format | None = None
     gathers: bool = False
     """Whether the records of one key may come from several partitions."""
+    keeps_keys: bool = False
+    """Whether it only has to bring the records without a key together. Those of each key keep their order."""
 
 
 class Keep(_Step, frozen=True):
@@ -143,6 +148,8 @@ class Aggregate(_Step, frozen=True):
     is_final: bool = False
     is_total: bool = False
     is_distinct: bool = False
+    counter: int | None = None
+    """The place of a COUNT(*) among the calls, if a table deletes a group that has lost its last row."""
 
 
 class Within(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -163,6 +170,8 @@ class Join(_Step, frozen=True):
     right: tuple[Step, ...]
     within: Within | None = None
     foreign_key: Expression | None = None
+    right_key: Expression | None = None
+    """In a FULL join of tables that can have a row for NULL. Two such rows are no pair, but would share a key."""
 
 
 class Stamp(_Step, frozen=True):
@@ -193,7 +202,7 @@ class QueryPlan(msgspec.Struct, frozen=True):
     store: str | None = None
     sql: str = ""
     is_insert: bool = False
-    version: int = PLAN_VERSION
+    version: int = 1
     dialect_name: DialectName = "ksqldb"
     """A stored plan without one has ksqlDB's types in its state and its topics."""
 

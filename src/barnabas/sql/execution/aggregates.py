@@ -7,9 +7,11 @@ from functools import partial
 from typing import Any, Final
 
 from barnabas.sql.catalog.plans import Aggregate, Regroup, Windows
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.execution.codecs import stored_keys
 from barnabas.sql.execution.distinct import FirstAndLast, count_values, distinct_calls, over_marked_rows
 from barnabas.sql.execution.fusion import aggregates_of
+from barnabas.sql.execution.keys import parts_of
 from barnabas.sql.expressions import Aggregates, constant_value
 from barnabas.sql.language.expressions import Call, ColumnReference, NullLiteral
 from barnabas.sql.types import BYTES, DOUBLE, STRING, Field
@@ -35,29 +37,29 @@ class _States(Serde[Any]):
     _is_frozen = True
 
 
-def regrouped(flow: Flow, step: Regroup, columns: Sequence[Field]) -> Flow:
+def regrouped(flow: Flow, step: Regroup, columns: Sequence[Field], dialect: Dialect) -> Flow:
     """Pairs of the row that joins a group and the row that leaves it, in the group's partition."""
     names = [column.name for column in columns]
     positions = [names.index(name) for name in step.key]
+    key_of = parts_of(columns, positions, dialect)
 
-    def group_of(row: Sequence[Any]) -> tuple[Any, ...] | None:
-        key = tuple([row[position] for position in positions])
-        return None if None in key else key
+    def unless_null(row: Sequence[Any]) -> tuple[Any, ...] | None:
+        return None if None in (key := key_of(row)) else key
 
+    group_of = key_of if dialect.has_standard_keys else unless_null
     pairs = flow.then("regroup", lambda context: tables.Regroup(context, Function(group_of)), step.name)
     pairs.node.retracts = True
     key = stored_keys([columns[position] for position in positions], None)
     return pairs.but(key=key, value=tables.pairs_of(flow.stored_value)).repartitioned(step.name)
 
 
-def aggregated(flow: Flow, step: Aggregate, *, of_table: bool) -> Flow:
+def aggregated(flow: Flow, step: Aggregate, dialect: Dialect, *, of_table: bool) -> Flow:
     """The updates of the store. Their values are states, which the next fused step turns into results."""
-    functions = aggregates_of(over_marked_rows(step))
-    updates = _updates(flow, step, functions, of_table=of_table)
+    functions = aggregates_of(over_marked_rows(step), dialect)
+    updates = _updates(flow, step, functions, dialect, of_table=of_table)
     if distinct_calls(step):
-        count_values(
-            updates, step, Fold("aggregate", functions.initial, functions.add, functions.undo), of_table=of_table
-        )
+        fold = Fold("aggregate", functions.initial, functions.add, _undo(step, functions))
+        count_values(updates, step, fold, dialect, of_table=of_table)
     if step.is_distinct:
         updates.node.needs_order = "" if of_table else "key"  # the oldest of equal rows is the one that passes
         return updates.then("filter", FirstAndLast, f"{step.store}-changes")
@@ -66,22 +68,23 @@ def aggregated(flow: Flow, step: Aggregate, *, of_table: bool) -> Flow:
     return updates.then("final", None, outlet=FINAL) if step.windows and step.is_final else updates
 
 
-def _updates(flow: Flow, step: Aggregate, functions: Aggregates, *, of_table: bool) -> Flow:
+def _updates(flow: Flow, step: Aggregate, functions: Aggregates, dialect: Dialect, *, of_table: bool) -> Flow:
     state = _States("sql aggregates", functions.encode, functions.decode)
     flow = flow.but(key=stored_keys(step.key, None))
     if of_table:
         table = GroupedTable[Any, Any](flow, None)
-        undo = _one_less if step.is_distinct else functions.undo
-        return table.aggregate(functions.initial, functions.add, undo, name=step.store, value=state)._flow
+        return table.aggregate(
+            functions.initial, functions.add, _undo(step, functions), name=step.store, value=state
+        )._flow
     if step.windows is None:
         groups = Grouped[Any, Any](flow)
         if step.is_total:
-            return groups.sum(_amount(step), name=step.store)._flow
+            return groups.sum(_amount(step, dialect), name=step.store)._flow
         return groups.aggregate(functions.initial, functions.add, name=step.store, value=state)._flow
     silence = None if step.windows.silence_ms is None else step.windows.silence_ms / 1000
     windows = InWindows.checked(_windows(step.windows), step.windows.retention_ms / 1000, silence)
     if step.is_total:
-        fold = summing(_amount(step), adds_integers=step.calls[0].type != DOUBLE)
+        fold = summing(_amount(step, dialect), adds_integers=step.calls[0].type != DOUBLE)
         return windows.aggregate(flow, fold, step.store)._flow
     fold = Fold("aggregate", functions.initial, functions.add, merge=functions.merge, result_bytes=_state_bytes(step))
     return windows.aggregate(flow, fold, step.store, state)._flow
@@ -96,9 +99,10 @@ def _state_bytes(step: Aggregate) -> int | None:
     return _BYTES_OF_A_CALL * len(step.calls) if is_fixed else None
 
 
-def _one_less(state: list[int], _: object) -> Any:
+def _undo(step: Aggregate, functions: Aggregates) -> Callable[[Any, Any], Any]:
     """None deletes the group."""
-    return [state[0] - 1] if state[0] > 1 else None
+    counter, undo = 0 if step.is_distinct else step.counter, functions.undo
+    return undo if counter is None else lambda state, row: undo(state, row) if state[counter] > 1 else None
 
 
 def latest_per_commit(updates: Flow, step: Aggregate) -> Flow:
@@ -113,7 +117,7 @@ def _windows(windows: Windows) -> kinds.Windows:
     return kinds.TimeWindows(windows.size_ms, windows.advance_ms, windows.grace_ms)
 
 
-def _amount(step: Aggregate) -> Callable[[Sequence[Any]], Any]:
+def _amount(step: Aggregate, dialect: Dialect) -> Callable[[Sequence[Any]], Any]:
     """What a row adds to a COUNT or a SUM. Its only column, if it has one, is the call's argument."""
     (total,) = step.calls
     call = total.expression
@@ -122,7 +126,7 @@ def _amount(step: Aggregate) -> Callable[[Sequence[Any]], Any]:
     if call.arguments and isinstance(call.arguments[0], ColumnReference):
         return (lambda row: row[0] or zero) if call.name == "SUM" else (lambda row: 0 if row[0] is None else 1)
     if call.name == "SUM":
-        amount = constant_value(call.arguments[0], total.type) or zero
+        amount = constant_value(call.arguments[0], total.type, dialect) or zero
     else:
         amount = 0 if NullLiteral() in call.arguments else 1
     return lambda _: amount

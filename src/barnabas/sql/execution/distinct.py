@@ -14,7 +14,9 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from barnabas.sql.catalog import plans
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.execution.codecs import stored_keys
+from barnabas.sql.execution.keys import parts_of
 from barnabas.sql.expressions import compile_value
 from barnabas.sql.expressions.rows import never_called
 from barnabas.sql.language.expressions import Call, ColumnReference
@@ -53,9 +55,9 @@ def over_marked_rows(step: plans.Aggregate) -> plans.Aggregate:
     )
 
 
-def count_values(updates: Flow, step: plans.Aggregate, fold: Fold, *, of_table: bool) -> None:
+def count_values(updates: Flow, step: plans.Aggregate, fold: Fold, dialect: Dialect, *, of_table: bool) -> None:
     """Gives an aggregate of streams the second store, and the step that uses it."""
-    store, entries, node = f"{step.store}-values", _entries(step), updates.node
+    store, entries, node = f"{step.store}-values", _entries(step, dialect), updates.node
     spec = StoreSpec(store, "key_value", BYTES, JSON, "rows of each value")
     if (it := step.windows) is None:
         node.make = partial(_OfTable if of_table else _OfStream, store=step.store, fold=fold, values=store, of=entries)
@@ -69,15 +71,13 @@ def count_values(updates: Flow, step: plans.Aggregate, fold: Fold, *, of_table: 
     node.writes += (updates.graph.add_store(spec),)
 
 
-def _entries(step: plans.Aggregate) -> Entries:
+def _entries(step: plans.Aggregate, dialect: Dialect) -> Entries:
     def of_call(number: int, call: Call) -> Callable[[Row, Row], bytes | None]:
         positions = [at for at, field in enumerate(step.inputs) if ColumnReference(field.name) in call.arguments]
         encode = stored_keys([*step.key, *(step.inputs[at] for at in positions)], None).encode
-        passes = None if call.where is None else compile_value(call.where, step.inputs, never_called)
-        prefix = number.to_bytes(4)
-        return lambda key, row: (
-            prefix + encode((*key, *[row[at] for at in positions])) if passes is None or passes(row) else None
-        )
+        passes = None if call.where is None else compile_value(call.where, step.inputs, never_called, dialect)
+        prefix, values_of = number.to_bytes(4), parts_of(step.inputs, positions, dialect)
+        return lambda key, row: prefix + encode((*key, *values_of(row))) if passes is None or passes(row) else None
 
     calls = [of_call(number, call) for number, call in enumerate(distinct_calls(step).values())]
     return lambda key, row: [call(key, row) for call in calls]

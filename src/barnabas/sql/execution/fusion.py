@@ -3,7 +3,8 @@
 Between steps, a column is only a piece of Python text such as `row[2]` or `key[0]`, so no row is built until the last
 step. Names and literals of the statement never become text: `Source` passes them as constants.
 
-A record without a row is a table's deletion, or an empty record of a stream. It takes a short way of its own.
+A record without a row is a table's deletion, or an empty record of a stream. It takes a short way of its own,
+unless the dialect reads it as a row of NULLs.
 """
 
 from __future__ import annotations
@@ -14,8 +15,10 @@ from typing import Any, Final, NoReturn
 import msgspec
 
 from barnabas.sql.catalog.plans import Aggregate, Computed, Explode, Expose, Filter, Read, Rekey, Select, Stamp
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError, OutOfTime, Remark, SqlError
 from barnabas.sql.execution.codecs import time_reader
+from barnabas.sql.execution.keys import canonical
 from barnabas.sql.expressions import Aggregates, Source, Variable, compile_aggregates, compile_table_functions
 from barnabas.sql.language.expressions import Call, ColumnReference, Expression, walk
 from barnabas.sql.types import BIGINT, Field
@@ -68,49 +71,60 @@ class Program(msgspec.Struct, frozen=True):
     """`run(keys, values, timestamps, headers, offsets, partition, failures)` returns four lists.
 
     They hold each result's index in the input, its row, its key and its timestamp. The last two stay empty if no step
-    changes them. An expression that fails adds its record's index and the error to `failures`.
+    changes them. An expression that fails adds its record's index and the error to `failures`, and gives NULL. With
+    `drops_failed`, the caller must leave that record's results out.
     """
 
     run: Callable[..., tuple[list[Any], ...]]
     shape: Shape
     drops_absent: bool
     repeats: bool
+    drops_failed: bool
 
 
-def fuse(steps: Sequence[Stateless], shape: Shape, *, drops_empty: bool) -> Program:
-    source = Source(_add_failure, _PLACE)
-    full, empty = _Path(source, shape, steps, has_row=True), _Path(source, shape, steps, has_row=False)
+def fuse(steps: Sequence[Stateless], shape: Shape, dialect: Dialect, *, drops_empty: bool) -> Program:
+    source, first = Source(_add_failure, dialect, _PLACE), steps[0]
+    full, empty = (_Path(source, shape, steps, dialect, has_row=it) for it in (True, False))
+    nulls = None
+    if isinstance(first, Read) and not shape.is_table and dialect.reads_null_values:
+        nulls = source.constant((None,) * len(first.source.value_columns))
+        full.stays_empty = not drops_empty
     repeats = any(isinstance(step, Explode) for step in steps)
     filters = any(isinstance(step, Filter) for step in steps)
     for step in steps:
         full.add(step)
     full.emit()
-    if not (drops_empty or repeats or (filters and not shape.is_table)):
+    if not (nulls or drops_empty or repeats or (filters and not shape.is_table)):
         for step in steps:
             if isinstance(step, Read | Rekey):
                 empty.add(step)
             elif isinstance(step, Select) and step.ends_subquery:
                 empty.rename(step)
         empty.emit()
-    needs_key = shape.is_table and isinstance(steps[0], Read)
+    needs_key = shape.is_table and isinstance(first, Read)
     lines = [
         "def run(keys, values, timestamps, headers, offsets, partition, failures):",
         "    kept, rows, new_keys, new_times = [], [], [], []",
         "    for index, row in enumerate(values):",
         *_indented(_skipping(source, "keys[index] is None", "the primary key is NULL") if needs_key else [], 2),
         "        if row is None:",
-        *_indented([*empty.lines(), "continue"], 3),
+        *_indented([f"row = {nulls}"] if nulls else [*empty.lines(), "continue"], 3),
         *_indented(full.lines(), 2),
         "    return kept, rows, new_keys, new_times",
     ]
     drops_absent = filters and not any(isinstance(step, Filter) and step.has_changed for step in steps)
-    return Program(source.build(lines, "run"), full.shape(), drops_absent, repeats)
+    return Program(source.build(lines, "run"), full.shape(), drops_absent, repeats, dialect.stops_at_failures)
 
 
 class _Path:
     """The lines for one record. Without a row, only the columns that come from elsewhere are known."""
 
-    def __init__(self, source: Source, shape: Shape, steps: Sequence[Stateless], *, has_row: bool) -> None:
+    def __init__(
+        self, source: Source, shape: Shape, steps: Sequence[Stateless], dialect: Dialect, *, has_row: bool
+    ) -> None:
+        self.stays_empty = False
+        """Whether a record without a value is written as one if all results are NULL, so that deletions pass."""
+        self._dialect: Final = dialect
         self._source: Final = source
         self._input: Final = shape
         self._has_row: Final = has_row
@@ -200,9 +214,9 @@ class _Path:
 
     def _results(self, step: Aggregate) -> None:
         if not step.is_total:
-            with_nulls = compile_aggregates(_calls(step.calls), step.inputs, lambda *_: None)
+            with_nulls = compile_aggregates(_calls(step.calls), step.inputs, lambda *_: None, self._dialect)
             self._attempt(
-                f"results = {self._source.constant(aggregates_of(step).results)}(row)",
+                f"results = {self._source.constant(aggregates_of(step, self._dialect).results)}(row)",
                 otherwise=f"results = {self._source.constant(with_nulls.results)}(row)",
             )
             for at, name, limit in with_nulls.limits:
@@ -226,7 +240,7 @@ class _Path:
     def _explode(self, step: Explode) -> None:
         arguments = {name: self._variables[name] for call in step.calls for name in _columns_in(call.expression)}
         fields = [Field(name, variable.type) for name, variable in arguments.items()]
-        functions = compile_table_functions(_calls(step.calls), fields, _add_failure_of_row)
+        functions = compile_table_functions(_calls(step.calls), fields, _add_failure_of_row, self._dialect)
         row = _tuple([*(variable.text for variable in arguments.values()), _PLACE])
         self._write(f"for items in {self._source.constant(functions.rows)}({row}):")
         self._depth += 1
@@ -250,13 +264,17 @@ class _Path:
             self._value_of(part.expression) if self._variables.keys() >= _columns_in(part.expression).keys() else "None"
             for part in step.key
         ]
+        for number, part in enumerate(step.key):
+            if self._dialect.has_standard_keys and (change := canonical(part.type)):
+                text, parts[number] = parts[number], self._local()
+                self._write(f"{parts[number]} = {self._source.constant(change)}({text})")
         self._key_parts, self._key_fields = parts, tuple(part.field for part in step.key)
         self._is_windowed = False
         self._new_key = _tuple(parts) if parts else "None"
-        if step.is_grouping:
+        if step.is_grouping and not self._dialect.has_standard_keys:
             self._write(f"group = {self._new_key}", *_skipping(self._source, "None in group", "GROUP BY gives NULL"))
             self._new_key = "group"
-        elif len(parts) == 1:
+        elif len(parts) == 1 and not step.is_grouping:
             self._write(f"part = {parts[0]}")
             self._new_key = "None if part is None else (part,)"
 
@@ -265,7 +283,10 @@ class _Path:
             value = self._variables[step.time.column].text
         else:
             value, self._reads_key = self._key_parts[step.key_position], True
-        self._attempt(f"stamp = {self._source.constant(time_reader(step.time))}({value})", otherwise="continue")
+        stamp = f"{self._source.constant(time_reader(step.time))}({value})"
+        if self.stays_empty:
+            stamp = f"timestamps[index] if values[index] is None and {value} is None else {stamp}"
+        self._attempt(f"stamp = {stamp}", otherwise="continue")
         self._new_time = "stamp"
 
     def _attempt(self, line: str, *, otherwise: str) -> None:
@@ -279,6 +300,9 @@ class _Path:
 
     def emit(self) -> None:
         row = _tuple(variable.text for variable in self._variables.values()) if self._has_row else "None"
+        if self.stays_empty:
+            nulls = self._source.constant((None,) * len(self._variables))
+            row = f"None if values[index] is None and {row} == {nulls} else {row}"
         self._write(*self._result(row))
 
     def _result(self, row: str) -> list[str]:
@@ -290,10 +314,10 @@ class _Path:
         ]
 
 
-def aggregates_of(step: Aggregate) -> Aggregates:
+def aggregates_of(step: Aggregate, dialect: Dialect) -> Aggregates:
     """Their arguments are plain columns, so only a function itself can fail. That skips the whole record."""
     merges = step.windows is not None and step.windows.kind == "SESSION"
-    return compile_aggregates(_calls(step.calls), step.inputs, raise_error, merges=merges)
+    return compile_aggregates(_calls(step.calls), step.inputs, raise_error, dialect, merges=merges)
 
 
 def raise_error(error: Exception, text: str, row: object) -> NoReturn:

@@ -6,13 +6,14 @@ A compacted topic refuses a record without a key, so NULL needs bytes of its own
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Final
 
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.formats import Format, Row
 from barnabas.sql.formats.codecs import Codec
-from barnabas.sql.types import BYTES, ArrayType, SqlType, StructType
+from barnabas.sql.types import BYTES, ArrayType, Field, SqlType, StructType
 
 NULL_KEY: Final = (None,)
 _ZERO_BYTE: Final = b"\0"
@@ -47,6 +48,14 @@ def _bytes_of_null(format: Format, codec: Codec) -> bytes | None:
     if format.name == "JSON":
         return b"null"
     return None if format.name == "KAFKA" and codec.columns[0].type == BYTES else _ZERO_BYTE
+
+
+def parts_of(columns: Sequence[Field], positions: Sequence[int], dialect: Dialect) -> Callable[[Row], tuple[Any, ...]]:
+    """What makes a key of these columns of a row."""
+    changes = [(at, canonical(columns[at].type)) for at in positions]
+    if dialect.has_standard_keys and any(change for _, change in changes):
+        return lambda row: tuple([change(row[at]) if change else row[at] for at, change in changes])
+    return lambda row: tuple([row[at] for at in positions])
 
 
 def canonical(type: SqlType) -> Callable[[Any], Any] | None:

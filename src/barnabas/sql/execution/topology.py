@@ -15,17 +15,22 @@ from typing import TYPE_CHECKING, Any, Final
 from barnabas.client.partitioner import partition_for_key
 from barnabas.schemas.change_headers import NO_SECRET, Seals
 from barnabas.sql.catalog import KeyWindow, QueryPlan, plans
+from barnabas.sql.dialect import Dialect
+from barnabas.sql.errors import EvaluationError
 from barnabas.sql.execution.aggregates import aggregated, latest_per_commit, regrouped
 from barnabas.sql.execution.codecs import codecs_of, event_time, stored_keys, stored_rows
 from barnabas.sql.execution.fusion import Check, Shape, Stateless, fuse
 from barnabas.sql.execution.guesses import Watch, Where, search_for
 from barnabas.sql.execution.joins import Side, joined
+from barnabas.sql.execution.keys import with_null_key
 from barnabas.sql.execution.review import Review
-from barnabas.sql.execution.steps import Deliver, DropAbsent, DropEmpty, Fused, Receiver
+from barnabas.sql.execution.steps import Deliver, DropAbsent, DropEmpty, FillEmpty, Fused, NeverMatchNull, Receiver
 from barnabas.sql.execution.uses import Uses
 from barnabas.sql.formats import codec
 from barnabas.sql.formats.codecs import grown_rows
+from barnabas.sql.language.expressions import ColumnReference
 from barnabas.sql.planning import PushQuery
+from barnabas.sql.planning.pipeline import expressions_of
 from barnabas.sql.types import Field
 from barnabas.sql.types.inexact import null_key_check
 from barnabas.streams import App
@@ -43,21 +48,21 @@ if TYPE_CHECKING:
 def build(
     plan: QueryPlan, app: App, registry: Registry | None = None, seals: Seals = NO_SECRET, *, per_commit: bool = False
 ) -> None:
-    """Adds a persistent query. An expression that fails is reported to the policy `on_error`, and gives NULL.
+    """Adds a persistent query. An expression that fails is reported to the policy `on_error`.
 
     With `per_commit`, the last aggregate writes only each key's latest update in a commit. The state is the same.
     """
     after = dropwhile(lambda step: not (isinstance(step, plans.Aggregate) and step.store == plan.store), plan.steps)
     has_having = any(isinstance(step, plans.Filter) for step in after)  # `COUNT(*) = 5` must see every count
     is_thinned = per_commit and not has_having and not plan.keeps_versions
-    _Chain(app._graph, plan.steps, registry, seals, per_commit=plan.store if is_thinned else None)
+    _Chain(app._graph, plan.steps, plan.dialect, registry, seals, per_commit=plan.store if is_thinned else None)
 
 
 def build_push(
     query: PushQuery, app: App, deliver: Receiver, registry: Registry | None = None, seals: Seals = NO_SECRET
 ) -> None:
     """Adds a query whose rows go to `deliver`, with a flag for each that says whether it is a deletion."""
-    chain = _Chain(app._graph, query.plan.steps, registry, seals)
+    chain = _Chain(app._graph, query.plan.steps, query.plan.dialect, registry, seals)
     if any(map(null_key_check, query.columns)):
         chain._waiting.append(Check(null_key_check))
     chain.settle(drops_empty=not query.is_table)
@@ -72,6 +77,7 @@ class _Chain:
         self,
         graph: Graph,
         steps: Sequence[plans.Step],
+        dialect: Dialect,
         registry: Registry | None,
         seals: Seals,
         *,
@@ -81,16 +87,19 @@ class _Chain:
         read = steps[0]
         assert isinstance(read, plans.Read)
         source = read.source
+        self._dialect: Final = dialect
         self._registry: Final = registry
         self._seals: Final = seals
         self._per_commit: Final = per_commit
         self._query: Final = query or steps
-        self.flow = _read(graph, read, steps, Uses(read.columns, self._query), registry, seals)
+        self.flow = _read(graph, read, steps, Uses(read.columns, self._query), dialect, registry, seals)
         self._key = source.key_columns
         self._window = source.window
         self._is_table = source.kind == "TABLE"
         self._has_new_keys: Final = any(isinstance(step, plans.Rekey) for step in plans.all_steps(tuple(steps)))
         self._view: View | None = None
+        self._each_update: Flow | None = None
+        """Of an aggregate whose flow has only the latest of each commit."""
         self._columns: tuple[Field, ...] = ()
         self._waiting: list[Stateless] = [read]
         for step in steps[1:]:
@@ -108,7 +117,7 @@ class _Chain:
             case plans.Keep():
                 self._keep(step)
             case plans.Regroup():
-                self.flow = regrouped(self.flow, step, self._columns)
+                self.flow = regrouped(self.flow, step, self._columns, self._dialect)
             case plans.Aggregate():
                 self._aggregate(step)
             case plans.Join():
@@ -124,10 +133,17 @@ class _Chain:
             return
         steps, self._waiting = self._waiting, []
         shape = Shape(self._columns, self._key, self._window is not None, self._is_table)
-        program = fuse(steps, shape, drops_empty=drops_empty)
+        program = fuse(steps, shape, self._dialect, drops_empty=drops_empty)
+        follows_state = self._is_table and (self._view is not None or isinstance(steps[0], plans.Aggregate))
+        is_checked = False
+        if self._each_update and program.drops_failed and any(map(_computes, steps)):
+            # The latest update of a commit no longer knows its record, which the user needs in order to skip it.
+            self._each_update.then("select", partial(Fused, program=program), "check")
+            is_checked = True
+        fused = partial(Fused, program=program, follows_state=follows_state, is_checked=is_checked)
         self._columns, self._key, self._view = program.shape.columns, program.shape.key, None
         self._window = self._window if program.shape.is_windowed else None
-        self.flow = self.flow.then("select", partial(Fused, program=program), "select").but(
+        self.flow = self.flow.then("select", fused, "select").but(
             key=stored_keys(self._key, self._window), value=stored_rows(self._columns)
         )
         self.flow.node.is_retiming = any(isinstance(step, plans.Stamp) for step in steps)
@@ -139,9 +155,14 @@ class _Chain:
             return
         flow, graph = self.flow, self.flow.graph
         topic = graph.add_repartition_topic(step.name)
-        key = flow.stored_key if step.format is None else codec(step.format, self._key, is_key=True)
+        key = flow.stored_key
+        if step.format is not None:
+            key = plain = codec(step.format, self._key, is_key=True, dialect=self._dialect)
+            if self._dialect.has_standard_keys:
+                key = with_null_key(plain, step.format, is_required=self._is_table)
         graph.add_sink(flow.node, nodes.Sink(topic, key, flow.stored_value))
-        node = graph.add_source(nodes.Source(topic, key, flow.stored_value, is_table=self._is_table))
+        source = nodes.Source(topic, key, flow.stored_value, is_table=self._is_table, keeps_keys=step.keeps_keys)
+        node = graph.add_source(source)
         self.flow, self._view = flow.but(node=node), None
 
     def _keep(self, step: plans.Keep) -> None:
@@ -155,18 +176,19 @@ class _Chain:
 
     def _aggregate(self, step: plans.Aggregate) -> None:
         self.settle(drops_empty=True)
-        self.flow = aggregated(self.flow, step, of_table=self._is_table)
+        self.flow = aggregated(self.flow, step, self._dialect, of_table=self._is_table)
         if self._per_commit == step.store and not step.is_final and not step.is_distinct:
-            self.flow = latest_per_commit(self.flow, step)
+            self._each_update, self.flow = self.flow, latest_per_commit(self.flow, step)
         self._window = step.windows.in_keys if step.windows else None
         self._key, self._is_table = step.key, self._is_table if step.is_distinct else not step.is_final
         self._waiting = [step]
 
     def _join(self, step: plans.Join) -> None:
-        right = _Chain(self.flow.graph, step.right, self._registry, self._seals, query=self._query)
+        right = _Chain(self.flow.graph, step.right, self._dialect, self._registry, self._seals, query=self._query)
         if step.within is None and not self._is_table:
             self._pass_decoded_rows()
-        result = joined(self._side(), right._side(), step, right._placing(step.right))
+        sides = self._side(keeps=step.kind in ("LEFT", "OUTER")), right._side(keeps=step.kind in ("RIGHT", "OUTER"))
+        result = joined(*sides, step, right._placing(step.right), self._dialect)
         self.flow, self._view, self._columns = result.flow, result.view, result.columns
 
     def _pass_decoded_rows(self) -> None:
@@ -177,23 +199,29 @@ class _Chain:
         if in_row.keys() <= {field.name for field in fields}:
             self._columns = tuple(Field(in_row.get(field.name, ""), field.type) for field in fields)
             self._waiting = []
-            self.flow = self.flow.then("filter", DropEmpty, "rows").but(key=stored_keys(self._key, self._window))
+            step = partial(FillEmpty, columns=len(fields)) if self._dialect.reads_null_values else DropEmpty
+            self.flow = self.flow.then("filter", step, "rows").but(key=stored_keys(self._key, self._window))
 
-    def _side(self) -> Side:
+    def _side(self, *, keeps: bool) -> Side:
         self.settle(drops_empty=not self._is_table)
+        if self._dialect.has_standard_keys and not self._is_table:
+            step = partial(NeverMatchNull, keeps=keeps, is_windowed=self._window is not None)
+            self.flow = self.flow.then("filter", step, "keys")
         return Side(self.flow, self._view, self._columns)
 
     def _placing(self, steps: Sequence[plans.Step]) -> Serde[Any]:
         """The serde whose bytes have chosen the partition of each key of a table."""
         read = steps[0]
         if isinstance(read, plans.Read) and not any(isinstance(step, plans.Repartition) for step in steps):
-            return codecs_of(read.source, self._registry)[0]
+            return codecs_of(read.source, self._registry, dialect=self._dialect)[0]
         return self.flow.stored_key
 
     def _write(self, step: plans.Write) -> None:
         target = step.target
         self.settle(drops_empty=False)
-        key, value = codecs_of(target, self._registry)
+        key, rows = codecs_of(target, self._registry, dialect=self._dialect)
+        is_bare = target.value_format.name == "KAFKA" or target.value_format.wrap is False
+        value = _never_null(rows) if is_bare and target.kind == "TABLE" and self._dialect.stops_at_failures else rows
         partition = _by_inner_key(_window_bytes(target.window)) if target.window else None
         sink = nodes.Sink(
             target.topic,
@@ -207,6 +235,22 @@ class _Chain:
         self.flow.graph.add_sink(self.flow.node, sink)
 
 
+def _computes(step: Stateless) -> bool:
+    """Whether it can fail, unlike one that only copies columns."""
+    if isinstance(step, plans.Stamp | Check):
+        return True
+    return not all(isinstance(it, ColumnReference) for it in expressions_of(step))
+
+
+def _never_null(rows: Serde[Any]) -> Serde[Any]:
+    def encode(row: Any) -> bytes:
+        if row[0] is None:
+            raise EvaluationError("a bare NULL would delete the row: use COALESCE, or a format that wraps the value")
+        return rows.encode(row)
+
+    return Serde(rows.name, encode, rows.decode)
+
+
 def _window_bytes(window: KeyWindow | None) -> int:
     return 0 if window is None else 16 if window.kind == "SESSION" else 8
 
@@ -217,11 +261,17 @@ def _by_inner_key(window_bytes: int) -> Callable[[bytes | None, Any, int], int]:
 
 
 def _read(
-    graph: Graph, read: plans.Read, steps: Sequence[plans.Step], uses: Uses, registry: Registry | None, seals: Seals
+    graph: Graph,
+    read: plans.Read,
+    steps: Sequence[plans.Step],
+    uses: Uses,
+    dialect: Dialect,
+    registry: Registry | None,
+    seals: Seals,
 ) -> Flow:
     source = read.source
     needed = {name for _, name in read.columns} | ({source.timestamp.column} if source.timestamp else set())
-    key, value = codecs_of(source, registry, needed, uses.uses)
+    key, value = codecs_of(source, registry, needed, uses.uses, dialect=dialect)
     timestamp, is_in_key = event_time(source)
     node = graph.add_source(
         nodes.Source(
@@ -235,9 +285,10 @@ def _read(
             window_bytes=_window_bytes(source.window),
         )
     )
-    review = partial(Review, source=source, uses=uses, codec=value, seals=seals, first_units={})
+    review = partial(Review, source=source, uses=uses, codec=value, seals=seals, first_units={}, dialect=dialect)
     flow = Flow(graph, node, source.topic, None, None)
     if search := search_for(read, uses):
-        watch = partial(Watch, search=search, where=Where(steps, registry), left_out=Counter(), told=set())
+        where = Where(steps, registry, dialect)
+        watch = partial(Watch, search=search, where=where, left_out=Counter(), told=set(), dialect=dialect)
         flow = flow.then("filter", watch, "guess")
     return flow.then("filter", review, "review")

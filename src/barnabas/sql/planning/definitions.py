@@ -120,7 +120,7 @@ def _serving(table: Source, facts: Facts) -> QueryPlan:
     columns = tuple(column.field for column in table.columns if column.role != "KEY")
     read = Read(table, tuple((column.name, column.name) for column in columns))
     steps = with_keys_placed((read, Keep(TABLE_STORE, table.key_columns, columns)), facts)
-    return QueryPlan(f"CST_{table.name}_{facts.number}".upper(), steps, TABLE_STORE, facts.sql)
+    return facts.new_plan(f"CST_{table.name}_{facts.number}".upper(), steps, TABLE_STORE)
 
 
 def _column(definition: tree.ColumnDefinition, kind: str, catalog: Catalog) -> Column:

@@ -7,12 +7,15 @@ from collections.abc import Iterable, Iterator
 from barnabas.sql.catalog import QueryPlan, plans
 from barnabas.sql.language.expressions import ColumnReference
 from barnabas.sql.language.printing import to_sql
+from barnabas.sql.planning.differences import differences
 from barnabas.sql.planning.outcomes import PullQuery
 
 
 def explain(plan: QueryPlan | PullQuery) -> str:
     if isinstance(plan, QueryPlan):
-        return "\n".join(_lines(plan.steps))
+        found = [f"    {it}" for it in differences(plan)]
+        dialect = f"Dialect: {plan.dialect_name}{'. Its results may differ from standard SQL:' if found else ''}"
+        return "\n".join([*_lines(plan.steps), dialect, *found])
     count = None if plan.keys is None else len(plan.keys)
     search = "Scan" if count is None else f"Look up {count} key{'' if count == 1 else 's'} in"
     times = "".join(f" {word} {ms}" for word, ms in (("from", plan.since), ("until", plan.until)) if ms is not None)

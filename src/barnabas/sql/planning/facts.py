@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import msgspec
 
-from barnabas.sql.dialect import DIALECT
+from barnabas.sql.catalog.plans import VERSIONS, QueryPlan, Step
+from barnabas.sql.dialect import DIALECT, DIALECTS, Dialect, DialectName
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import Format
 from barnabas.sql.formats.layouts import Path
@@ -86,6 +87,22 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
 
     def has_set(self, name: str) -> bool:
         return name in self.properties and name not in self.defaulted
+
+    @property
+    def dialect_name(self) -> DialectName:
+        name = text_property(self.properties, DIALECT).lower()
+        if name not in DIALECTS:
+            raise SqlError(f"The property {DIALECT} must be {' or '.join(DIALECTS)}, not '{name}'.")
+        return cast("DialectName", name)
+
+    @property
+    def dialect(self) -> Dialect:
+        return DIALECTS[self.dialect_name]
+
+    def new_plan(
+        self, id: str, steps: tuple[Step, ...], store: str | None = None, *, is_insert: bool = False
+    ) -> QueryPlan:
+        return QueryPlan(id, steps, store, self.sql, is_insert, VERSIONS[self.dialect_name], self.dialect_name)
 
 
 def text_property(properties: Mapping[str, object], name: str) -> str:

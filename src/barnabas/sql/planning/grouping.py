@@ -22,7 +22,9 @@ from barnabas.sql.catalog.plans import (
     Rekey,
     Repartition,
     Select,
+    all_steps,
 )
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions import compile_aggregates, function_kind
 from barnabas.sql.language.expressions import (
@@ -39,7 +41,7 @@ from barnabas.sql.language.expressions import (
     map_children,
     rewrite,
 )
-from barnabas.sql.language.statements import Query
+from barnabas.sql.language.statements import Query, Window
 from barnabas.sql.planning.joins import check_key_type, refuse_kafka_values, refuse_open_windows
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
 from barnabas.sql.planning.scope import Scope, calls_in
@@ -47,6 +49,7 @@ from barnabas.sql.planning.windows import windows_of
 from barnabas.sql.types import MapType, contains
 
 STORE: Final = "aggregate"
+_ROWS: Final = Call("COUNT", star=True)
 _ABOUT_NUMBERS: Final = " A number in GROUP BY is a constant, as in ksqlDB. Write the column or its alias."
 
 
@@ -56,7 +59,10 @@ class Grouping:
     Without keys, all rows are one group, whose key is the number 1.
     """
 
-    def __init__(self, scope: Scope, keys: Sequence[Expression], bounds: tuple[str, str] | None) -> None:
+    def __init__(
+        self, scope: Scope, keys: Sequence[Expression], bounds: tuple[str, str] | None, window: Window | None
+    ) -> None:
+        self._has_sessions: Final = window is not None and window.kind == "SESSION"
         self._scope: Final = scope
         self._bounds: Final = bounds
         self._keys: Final[dict[Expression, ColumnReference]] = {}
@@ -83,6 +89,8 @@ class Grouping:
             if node in self._keys and not self._is_one_group:
                 return self._keys[node]
             if isinstance(node, Call) and function_kind(node.name) == "aggregate":
+                if node.name == "COUNT_DISTINCT" and self._can_count_values(node):
+                    node = replace(node, name="COUNT", is_distinct=True)
                 for argument in node.arguments if node.is_distinct else ():
                     _check_comparable(self._scope, argument)
                 guarded = replace(node, arguments=tuple(_only_if(node.where, it) for it in node.arguments))
@@ -98,6 +106,11 @@ class Grouping:
             return None
 
         return rewrite(expression, replaced)
+
+    def _can_count_values(self, call: Call) -> bool:
+        """A store of the values needs no limit, unlike the function's own state."""
+        is_possible = not self._has_sessions and not any(_has_map(self._scope, it) for it in call.arguments)
+        return is_possible and self._scope.dialect.has_standard_functions
 
     def _argument(self, argument: Expression, call: Call) -> Expression:
         if inner := next(calls_in(argument, "aggregate"), None):
@@ -115,19 +128,21 @@ class Grouping:
         having = None if having is None else self.after(having, "HAVING")
         if not self._calls:
             raise SqlError("GROUP BY needs an aggregate function in SELECT or HAVING.")
+        dialect, counter = self._scope.dialect, None
+        if pipeline.is_table and dialect.drops_empty_groups and not self._is_one_group:
+            self.after(_ROWS, "SELECT")
+            counter = list(self._calls).index(_ROWS)
         keys, arguments, calls = map(self._computed, (self._keys, self._arguments, self._calls))
         is_final = query.emit == "FINAL"
-        windows = windows_of(query.window, silence, is_final=is_final) if query.window else None
-        if windows and windows.kind == "SESSION" and any(isinstance(it, Call) and it.is_distinct for it in self._calls):
-            raise SqlError(
-                "DISTINCT does not work in sessions. COUNT_DISTINCT(x) does, and estimates above 256 values."
-            )
+        windows = windows_of(query.window, silence, dialect, is_final=is_final) if query.window else None
+        if self._has_sessions and any(isinstance(it, Call) and it.is_distinct for it in self._calls):
+            raise SqlError("DISTINCT does not work in sessions. COUNT_DISTINCT(x) does.")
         if pipeline.is_table:
             inputs = self._regroup(pipeline, keys, arguments, calls)
         else:
             inputs = self._group(pipeline, keys, arguments)
         key = tuple(column.field for column in keys)
-        is_total = len(calls) == 1 and not pipeline.is_table and _is_total(calls[0])
+        is_total = len(calls) == 1 and not pipeline.is_table and _is_total(calls[0], dialect)
         pipeline.steps += [
             Aggregate(
                 self._scope.named(STORE),
@@ -138,6 +153,7 @@ class Grouping:
                 is_final,
                 is_total,
                 query.is_distinct,
+                counter,
             ),
             Expose(tuple(field.name for field in key), self._bounds),
             *([] if having is None else [Filter(having)]),
@@ -155,12 +171,14 @@ class Grouping:
     def _group(
         self, pipeline: Pipeline, keys: tuple[Computed, ...], arguments: tuple[Computed, ...]
     ) -> tuple[Computed, ...]:
-        stays = pipeline.is_keyed_by(*self._keys) and not pipeline.window and pipeline.is_placed
+        is_keyed = pipeline.is_keyed_by(*self._keys) and not pipeline.window and pipeline.is_placed
+        stays = is_keyed and not (pipeline.may_lack_keys and self._scope.dialect.has_standard_keys)
         if not stays or len(keys) > 1 or self._scope.is_join or self._scope.subqueries:
             pipeline.steps.append(Rekey(keys, is_grouping=True))
         pipeline.steps.append(Select(arguments))
         if not stays:
-            pipeline.steps.append(Repartition(self._scope.named("groups")))
+            keeps_keys = is_keyed and not any(isinstance(it, Repartition) for it in all_steps(tuple(pipeline.steps)))
+            pipeline.steps.append(Repartition(self._scope.named("groups"), keeps_keys=keeps_keys))
             pipeline.placed_by, pipeline.is_placed = None, True
         return arguments
 
@@ -174,7 +192,7 @@ class Grouping:
         inputs = (*arguments, *keys)
         fields = tuple(column.field for column in inputs)
         expressions = [call.expression for call in calls if isinstance(call.expression, Call)]
-        if names := compile_aggregates(expressions, fields, _never_called).cannot_undo:
+        if names := compile_aggregates(expressions, fields, _never_called, self._scope.dialect).cannot_undo:
             raise SqlError(f"{', '.join(names)} cannot take a changed row out again, so it cannot aggregate a table.")
         pipeline.steps += [
             Select(inputs),
@@ -200,7 +218,7 @@ def distinct_rows(
     for expression in compared.values():
         _check_comparable(scope, expression)
     row, is_table, old_key = StructConstructor(tuple(compared.items())), pipeline.is_table, pipeline.key
-    grouping = Grouping(scope, [row], bounds)
+    grouping = Grouping(scope, [row], bounds, query.window)
     key = grouping.after(row, "SELECT")
     fields: dict[Expression, Expression] = {expression: FieldAccess(key, name) for name, expression in compared.items()}
     results = [
@@ -209,7 +227,7 @@ def distinct_rows(
         )
         for it in columns
     ]
-    grouping.after(Call("COUNT", star=True), "SELECT")
+    grouping.after(_ROWS, "SELECT")
     grouping.add_steps(pipeline, query, None, None)
     if is_table:
         pipeline.key = (replace(pipeline.key[0], is_made_up=True),)
@@ -223,8 +241,12 @@ def distinct_rows(
     return results
 
 
+def _has_map(scope: Scope, value: Expression) -> bool:
+    return contains(scope.type_of(value), lambda type: isinstance(type, MapType))
+
+
 def _check_comparable(scope: Scope, value: Expression) -> None:
-    if contains(scope.type_of(value), lambda type: isinstance(type, MapType)):
+    if _has_map(scope, value):
         raise SqlError(f"DISTINCT cannot compare maps, but {scope.text(value)} holds one.", value.position)
 
 
@@ -239,11 +261,11 @@ def _never_called(*_: object) -> None:
     raise AssertionError("planning evaluates no row")
 
 
-def _is_total(call: Computed) -> bool:
+def _is_total(call: Computed, dialect: Dialect) -> bool:
     match call.expression:
         case Call("COUNT", is_distinct=False, where=None):
             return True
-        case Call("SUM", is_distinct=False, where=None):
+        case Call("SUM", is_distinct=False, where=None) if not dialect.has_standard_functions:  # no number is NULL
             return call.type.kind in ("INTEGER", "BIGINT", "DOUBLE")
         case _:
             return False

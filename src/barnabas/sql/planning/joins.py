@@ -11,17 +11,18 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from barnabas.sql.catalog.plans import Computed, Expose, Join, Keep, Read, Rekey, Repartition, Within
+from barnabas.sql.catalog.plans import Computed, Expose, Filter, Join, Keep, Read, Rekey, Repartition, Within
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import Format
 from barnabas.sql.language import statements as tree
-from barnabas.sql.language.expressions import ColumnReference, Comparison, Expression
+from barnabas.sql.language.expressions import ColumnReference, Comparison, Expression, IsNull
 from barnabas.sql.planning.facts import LOADS_FIRST, Facts, flag_property, silence_of
 from barnabas.sql.planning.inputs import reading
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
 from barnabas.sql.planning.scope import Scope
 from barnabas.sql.planning.windows import checked_duration, default_grace
 from barnabas.sql.types import Field, MapType, SqlType, contains
+from barnabas.streams.windows import DEFAULT_GRACE_MS
 
 
 def joined(query: tree.Query, scope: Scope, facts: Facts) -> tuple[Pipeline, Computed | None]:
@@ -161,14 +162,30 @@ class _Joining:
             if is_rekeyed:
                 side.steps.append(Rekey((Computed(field.name, type, on),)))
                 side.key = (KeyPart(field, (on,), ""),)
-            if is_rekeyed or not self._can_stay(side) or not _partition_alike(side.placed_by, placed_by):
+            if is_rekeyed or not self._can_stay(side) or not self._partition_alike(side.placed_by, placed_by):
                 if side.window:
                     raise SqlError("Sources whose keys have windows can join only on their keys, in the same format.")
                 side.steps.append(Repartition(f"{self._name}-{name}", placed_by))
+        kind, right_key = self._join.kind, None
+        if left.is_table and self._scope.dialect.has_standard_keys:  # the rows for NULL must not meet
+            if kind == "OUTER":
+                right_key = on_right
+            else:
+                side, on = sides["left" if kind == "RIGHT" else "right"]
+                side.steps.append(Filter(IsNull(on, negated=True)))
         self._keep_tables()
-        left.steps.append(Join(self._name, self._join.kind, tuple(right.steps), self._within(silence)))
-        equals = () if self._join.kind == "OUTER" else (*left.key[0].equals, on_right)
-        left.key, left.placed_by, left.is_placed = (KeyPart(field, equals, ""),), placed_by, True
+        left.steps.append(Join(self._name, kind, tuple(right.steps), self._within(silence), right_key=right_key))
+        left.key, left.placed_by, left.is_placed = (KeyPart(field, self._equal_to_key(on_right), ""),), placed_by, True
+        left.may_lack_keys = kind != "INNER"
+
+    def _equal_to_key(self, on_right: Expression) -> tuple[Expression, ...]:
+        """An unmatched row has a key, while the columns of its partner are NULL."""
+        kind, of_left = self._join.kind, self._left.key[0].equals
+        if kind == "OUTER":
+            return ()
+        if kind == "INNER" or not self._scope.dialect.has_standard_outer_joins:
+            return (*of_left, on_right)
+        return of_left if kind == "LEFT" else (on_right,)
 
     def _by_foreign_key(self, on_left: Expression) -> None:
         left, right, text = self._left, self._right, self._scope.text(on_left)
@@ -196,15 +213,20 @@ class _Joining:
         before, after = (checked_duration(one, "WITHIN", least=0) for one in (within.before_ms, within.after_ms))
         if self._join.kind == "RIGHT":  # the durations count from the row that the join keeps
             before, after = after, before
-        if within.grace_ms is None:
-            return Within(before, after, default_grace(2 * within.before_ms), is_eager=True)
-        return Within(before, after, checked_duration(within.grace_ms, "GRACE PERIOD", least=0), silence_ms=silence)
+        if within.grace_ms is not None:
+            grace = checked_duration(within.grace_ms, "GRACE PERIOD", least=0)
+        elif self._scope.dialect.has_standard_outer_joins:
+            grace = default_grace(before + after) if self._join.kind == "INNER" else DEFAULT_GRACE_MS
+        else:
+            return Within(before, after, default_grace(2 * within.before_ms, least=0), is_eager=True)
+        return Within(before, after, grace, silence_ms=silence)
 
     @staticmethod
     def _can_stay(side: Pipeline) -> bool:
         return side.is_placed and (side.placed_by is None or not side.placed_by.needs_registry)
 
-
-def _partition_alike(one: Format | None, other: Format | None) -> bool:
-    """A key of one column has no delimiter, so only the format's name counts."""
-    return (one and one.name) == (other and other.name)
+    def _partition_alike(self, one: Format | None, other: Format | None) -> bool:
+        """A key of one column has no delimiter. In Protobuf, the form of nulls changes the bytes of 0 and ''."""
+        if one and other and one.nullable != other.nullable and self._scope.dialect.has_standard_keys:
+            return False
+        return (one and one.name) == (other and other.name)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from barnabas.sql.catalog import KeyWindow
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions import constant_value
 from barnabas.sql.language.expressions import (
@@ -15,6 +16,7 @@ from barnabas.sql.language.expressions import (
     Expression,
     In,
     IntegerLiteral,
+    IsNull,
     Logical,
     columns_in,
 )
@@ -34,14 +36,14 @@ def conjuncts(condition: Expression) -> list[Expression]:
 
 
 def keys_in(
-    conditions: list[Expression], key: Sequence[Field]
+    conditions: list[Expression], key: Sequence[Field], dialect: Dialect
 ) -> tuple[tuple[tuple[Any, ...], ...] | None, list[Expression]]:
     """The keys to look up, or None for a scan, and the conditions that the rows must still meet."""
     columns = {field.name: field for field in key}
     choices: Choices = [{}]
     remaining = []
     for condition in conditions:
-        its_choices, is_exact = _choices(condition, columns)
+        its_choices, is_exact = _choices(condition, columns, dialect)
         if len(choices) * len(its_choices) > _MAX_KEYS:
             return None, conditions
         choices = _both(choices, its_choices)
@@ -53,31 +55,33 @@ def keys_in(
     return tuple({repr(one): one for one in keys}.values()), remaining  # a key may hold a list, which has no hash
 
 
-def _choices(condition: Expression, columns: dict[str, Field]) -> tuple[Choices, bool]:
+def _choices(condition: Expression, columns: dict[str, Field], dialect: Dialect) -> tuple[Choices, bool]:
     """Also says whether every row with such a key meets the condition."""
     match condition:
         case Logical(operator, left, right):
-            (one, is_exact), (other, is_other_exact) = _choices(left, columns), _choices(right, columns)
+            (one, is_exact), (other, is_other_exact) = (_choices(it, columns, dialect) for it in (left, right))
             if operator == "OR":
                 return one + other, is_exact and is_other_exact
             if len(one) * len(other) <= _MAX_KEYS:
                 return _both(one, other), is_exact and is_other_exact
         case Comparison("=", ColumnReference(name), value) if name in columns:
-            return _values(columns[name], [value])
+            return _values(columns[name], [value], dialect)
         case Comparison("=", value, ColumnReference(name)) if name in columns:
-            return _values(columns[name], [value])
+            return _values(columns[name], [value], dialect)
         case In(ColumnReference(name), values, False) if name in columns:
-            return _values(columns[name], values)
+            return _values(columns[name], values, dialect)
+        case IsNull(ColumnReference(name), False) if name in columns and dialect.has_standard_keys:
+            return [{name: None}], True
         case _:
             pass
     return [{}], False
 
 
-def _values(column: Field, expressions: Sequence[Expression]) -> tuple[Choices, bool]:
+def _values(column: Field, expressions: Sequence[Expression], dialect: Dialect) -> tuple[Choices, bool]:
     if any(map(columns_in, expressions)):
         return [{}], False
     try:
-        values = [constant_value(expression, column.type) for expression in expressions]
+        values = [constant_value(expression, column.type, dialect) for expression in expressions]
     except SqlError:  # such as 1.5 for an INT key, which a scan compares by the usual rules
         return [{}], False
     return [{column.name: value} for value in values if value is not None], True

@@ -8,6 +8,7 @@ import msgspec
 
 from barnabas.sql.catalog import QueryPlan, Source
 from barnabas.sql.catalog.plans import Step
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.types import Field
 
 
@@ -28,7 +29,7 @@ class PushQuery(msgspec.Struct, frozen=True):
 
 
 class PullQuery(msgspec.Struct, frozen=True):
-    """A look into the store of a persistent query. `execution.pull_rows(steps)` makes rows of the entries."""
+    """A look into the store of a persistent query. `execution.pull_rows(query)` makes rows of the entries."""
 
     source: Source
     query_id: str
@@ -36,6 +37,9 @@ class PullQuery(msgspec.Struct, frozen=True):
     steps: tuple[Step, ...]
     """They do not depend on `keys`, so look-ups of different keys share one compiled function."""
     columns: tuple[Field, ...]
+    dialect: Dialect
+    table_dialect: Dialect
+    """That of the first steps, which make the table's rows of the entries."""
     keys: tuple[tuple[Any, ...], ...] | None = None
     """None asks for a scan."""
     since: int | None = None
@@ -50,4 +54,5 @@ class NewRow(msgspec.Struct, frozen=True):
     target: Source
     key: tuple[Any, ...] | None
     value: tuple[Any, ...]
+    dialect: Dialect
     timestamp: int | None = None

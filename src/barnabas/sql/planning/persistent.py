@@ -9,8 +9,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from barnabas.sql.catalog import Catalog, Change, Column, QueryPlan, Source
-from barnabas.sql.catalog.plans import Aggregate, Computed, Filter, Join, Keep, Select, Stamp, Step, Write
+from barnabas.sql.catalog import Catalog, Change, Column, Source
+from barnabas.sql.catalog.plans import Aggregate, Computed, Filter, Join, Keep, Rekey, Select, Stamp, Step, Write
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import Format, formats_of
 from barnabas.sql.language import statements as tree
@@ -24,9 +24,9 @@ from barnabas.sql.planning.pipeline import Pipeline, with_keys_placed, without_u
 from barnabas.sql.planning.queries import plan_query
 from barnabas.sql.planning.scope import Scope
 from barnabas.sql.planning.subqueries import scope_of
-from barnabas.sql.planning.upgrades import check_source_upgrade, upgraded
+from barnabas.sql.planning.upgrades import check_source_upgrade, in_dialect_of, upgraded
 from barnabas.sql.planning.windows import with_max_retention
-from barnabas.sql.types import DecimalType, Field
+from barnabas.sql.types import BYTES, DecimalType, Field
 
 _QUERY_ID: Final = re.compile(r"[A-Z0-9_]{1,160}")
 _GENERATED_ID: Final = re.compile(r"(CSAS|CTAS|CST|INSERTQUERY|TRANSIENT)_.*")
@@ -116,6 +116,8 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
     if warning := already_there(statement, catalog):
         return warning
     name, topic = statement.name, _topic_of(statement, catalog, facts.properties)
+    if running := catalog.own_query(name):
+        facts = in_dialect_of(running, facts)
     scope = scope_of(statement.query, catalog, facts)
     sources = scope.reads
     pipeline, keys, values = _result(statement.query, name, scope, facts)
@@ -134,6 +136,8 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
         properties.event_time_of(statement.properties, columns),
         is_derived=True,
     )
+    if facts.dialect.has_standard_keys and any(isinstance(step, Rekey | Aggregate) for step in pipeline.steps):
+        target = replace(target, key_format=_for_null_keys(target, statement))
     target = properties.with_checked_formats(target, facts.properties)
     _check_schemas(target, facts)
     steps, store = _writing(pipeline, values, target)
@@ -141,10 +145,10 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
     wants_all = text_property(facts.properties, "barnabas.sql.aggregate.updates").lower() == "all"
     if wants_all and any(isinstance(step, Aggregate) for step in steps):
         steps = (*steps[:-1], Write(target, keeps_versions=True))
-    query = QueryPlan(f"C{kind[0]}AS_{name}_{facts.number}".upper(), with_keys_placed(steps, facts), store, facts.sql)
+    query = facts.new_plan(f"C{kind[0]}AS_{name}_{facts.number}".upper(), with_keys_placed(steps, facts), store)
     if replaced := catalog.sources.get(name):
         check_source_upgrade(replaced, target)
-        if running := catalog.own_query(name):
+        if running:
             query = upgraded(running, query, statement.query.window, facts)
     windows = next((it.windows for it in query.steps if isinstance(it, Aggregate) and it.store == store), None)
     like = _model_topic(sources, facts)
@@ -153,6 +157,16 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
     )
     source = replace(target, sql=facts.sql)
     return Change(f"Created query with ID {query.id}", source=source, query=query, create_topic=new_topic)
+
+
+def _for_null_keys(target: Source, statement: tree.CreateAsSelect) -> Format:
+    """The key's format, changed so that it can hold NULL, as far as the statement leaves that open."""
+    format = target.key_format
+    if format.name.startswith("PROTOBUF") and format.nullable is None and format.schema_id is None:
+        return replace(format, nullable="OPTIONAL")
+    is_raw = format.name == "KAFKA" and [it.type for it in target.key_columns] == [BYTES]
+    is_chosen = statement.properties.keys() & {"FORMAT", "KEY_FORMAT"}
+    return Format("JSON") if is_raw and target.kind == "TABLE" and not is_chosen else format
 
 
 def _within_retention(steps: tuple[Step, ...], statement: tree.CreateAsSelect) -> tuple[Step, ...]:
@@ -227,7 +241,7 @@ def insert_into(statement: tree.InsertInto, catalog: Catalog, facts: Facts) -> C
         raise SqlError(f"The keys of the query and of the {target} have different windows.")
     steps, _ = _writing(pipeline, values, replace(target, sql="", timestamp=None))
     steps = with_keys_placed(steps, facts)
-    return Change(f"Created query with ID {id}", query=QueryPlan(id, steps, sql=facts.sql, is_insert=True))
+    return Change(f"Created query with ID {id}", query=facts.new_plan(id, steps, is_insert=True))
 
 
 def _id_of_insert(statement: tree.InsertInto, catalog: Catalog, facts: Facts) -> str:

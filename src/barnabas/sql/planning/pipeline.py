@@ -52,6 +52,8 @@ class Pipeline(msgspec.Struct):
     """The expressions for what else the key tells: each bound of its window, or each column of SELECT DISTINCT."""
     is_placed: bool = True
     """Not after a new key, until the records have moved."""
+    may_lack_keys: bool = True
+    """A stream's records without a key are in any partition."""
 
     @property
     def has_state(self) -> bool:
@@ -144,7 +146,7 @@ def expressions_of(step: Step) -> list[Expression]:
             return [condition]
         case Select(columns) | Explode(columns) | Rekey(columns):
             return [column.expression for column in columns]
-        case Join() if step.foreign_key is not None:
-            return [step.foreign_key]
+        case Join():
+            return [it for it in (step.foreign_key, step.right_key) if it is not None]
         case _:
             return []

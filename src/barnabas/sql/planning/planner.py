@@ -76,7 +76,7 @@ def _plan(statement: tree.Statement, catalog: Catalog, facts: Facts) -> Change |
         case tree.InsertInto():
             return persistent.insert_into(statement, catalog, facts)
         case tree.InsertValues():
-            return insert_values(statement, catalog)
+            return insert_values(statement, catalog, facts.dialect)
         case tree.AlterSource():
             return definitions.alter_source(statement, catalog)
         case tree.DropSource():

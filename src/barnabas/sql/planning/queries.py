@@ -64,7 +64,7 @@ def plan_query(query: Query, scope: Scope, facts: Facts, *, is_persistent: bool)
     elif group_by or aggregate:
         if exploded:
             raise SqlError("A query cannot both aggregate and call a table function. Call that in a subquery.")
-        grouping = Grouping(scope, group_by, bounds)
+        grouping = Grouping(scope, group_by, bounds, query.window)
         columns = [replace(column, expression=grouping.after(column.expression, "SELECT")) for column in columns]
         grouping.add_steps(pipeline, query, having, silence_of(facts.properties))
     elif query.window or having is not None:

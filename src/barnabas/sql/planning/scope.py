@@ -61,6 +61,7 @@ class Scope:
     ) -> None:
         self._catalog: Final = catalog
         self._number: Final = number
+        self.dialect: Final = facts.dialect
         self.is_join: Final = bool(query.joins)
         self._starred: Final = {item.source for item in query.select if isinstance(item, AllColumns)}
         self.sources: Final[dict[str, Source]] = {}
@@ -154,6 +155,8 @@ class Scope:
             if kind not in allows and (call := next(calls_in(expression, kind), None)):
                 raise SqlError(f"{clause} cannot use the {kind} function {call.name}.", call.position)
         resolved = rewrite(expression, lambda node: self._column(node, clause))
+        if not self.dialect.propagates_nulls:
+            resolved = rewrite(resolved, _as_concat)
         return self._with_times(with_plain_casts(resolved, self._catalog))
 
     def _column(self, node: Expression, clause: str) -> Expression | None:
@@ -208,7 +211,7 @@ class Scope:
     def type_of(self, expression: Expression) -> SqlType:
         if isinstance(expression, ColumnReference):
             return self.types[expression.name]
-        return type_of(expression, [Field(name, self.types[name]) for name in columns_in(expression)])
+        return type_of(expression, [Field(name, self.types[name]) for name in columns_in(expression)], self.dialect)
 
     def computed(self, name: str, expression: Expression) -> Computed:
         return Computed(name, self.type_of(expression), expression)
@@ -234,6 +237,13 @@ class Scope:
             return None
 
         return to_sql(rewrite(expression, written))
+
+
+def _as_concat(node: Expression) -> Expression | None:
+    """Stored plans have `||` as CONCAT, and OR REPLACE compares them with the new one."""
+    if isinstance(node, Call) and node.name == "||":
+        return replace(node, name="CONCAT", arguments=tuple(rewrite(it, _as_concat) for it in node.arguments))
+    return None
 
 
 def _as_time(node: Expression) -> Expression:

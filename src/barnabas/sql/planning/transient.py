@@ -62,7 +62,7 @@ def _push(query: Query, scope: Scope, facts: Facts) -> PushQuery:
     has_details = any(shown) if pipeline.window and pipeline.window.kind != "SESSION" else all(shown)
     identity = tuple(number for number, position in enumerate(positions) if position is not None)
     return PushQuery(
-        QueryPlan(f"TRANSIENT_{facts.number}", with_keys_placed(without_unused_columns(steps), facts), sql=facts.sql),
+        facts.new_plan(f"TRANSIENT_{facts.number}", with_keys_placed(without_unused_columns(steps), facts)),
         fields,
         query.limit,
         is_table=pipeline.is_table,
@@ -90,7 +90,7 @@ def _pull(query: Query, table: Source, scope: Scope, catalog: Catalog, facts: Fa
     expressions = [*conditions, *(column.expression for column in columns)]
     if any(name in ("ROWPARTITION", "ROWOFFSET") for one in expressions for name in columns_in(one)):
         raise SqlError("A pull query on a table cannot use ROWPARTITION or ROWOFFSET.")
-    keys, conditions = keys_in(conditions, table.key_columns)
+    keys, conditions = keys_in(conditions, table.key_columns, facts.dialect)
     if keys is None and flag_property(facts.properties, "ksql.query.pull.table.scan.enabled") is False:
         raise SqlError("The query would scan the table, but ksql.query.pull.table.scan.enabled is false. Name a key.")
     steps: tuple[Step, ...] = (
@@ -101,7 +101,8 @@ def _pull(query: Query, table: Source, scope: Scope, catalog: Catalog, facts: Fa
     )
     since, until = window_range(conditions, table.window) if table.window else (None, None)
     fields = tuple(column.field for column in columns)
-    return PullQuery(table, serving.id, serving.store, steps, fields, keys, since, until, query.limit)
+    dialects = facts.dialect, serving.dialect
+    return PullQuery(table, serving.id, serving.store, steps, fields, *dialects, keys, since, until, query.limit)
 
 
 def _from_store(plan: QueryPlan) -> list[Step]:

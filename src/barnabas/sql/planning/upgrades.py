@@ -23,6 +23,7 @@ from barnabas.sql.catalog.plans import (
     Write,
     all_steps,
 )
+from barnabas.sql.dialect import DIALECT
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats.guessed import name_of
 from barnabas.sql.formats.layouts import Path
@@ -61,6 +62,16 @@ def check_source_upgrade(old: Source, new: Source) -> None:
                 "OR REPLACE can only add columns at the end, and fields at the end of a struct, "
                 f"but it removes, moves or changes {column}."
             )
+
+
+def in_dialect_of(running: QueryPlan, facts: Facts) -> Facts:
+    """A query's state and topic have the types of its dialect."""
+    if facts.has_set(DIALECT) and facts.dialect_name != running.dialect_name:
+        raise SqlError(
+            f"The query {running.id} has the dialect '{running.dialect_name}', which OR REPLACE cannot change. "
+            f"To keep it, run UNSET '{DIALECT}'. To change it, drop the result with DELETE TOPIC, and create it again."
+        )
+    return replace(facts, properties={**facts.properties, DIALECT: running.dialect_name})
 
 
 def continued(sample: Sample, old: QueryPlan) -> Sample:

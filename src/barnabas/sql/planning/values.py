@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from barnabas.sql.catalog import Catalog
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.expressions import constant_value
 from barnabas.sql.language.statements import InsertValues
@@ -12,7 +13,7 @@ from barnabas.sql.planning.persistent import check_writable
 from barnabas.sql.types import BIGINT
 
 
-def insert_values(statement: InsertValues, catalog: Catalog) -> NewRow:
+def insert_values(statement: InsertValues, catalog: Catalog, dialect: Dialect) -> NewRow:
     target = find_source(statement.target, catalog)
     check_writable(target)
     if target.window:
@@ -33,7 +34,7 @@ def insert_values(statement: InsertValues, catalog: Catalog) -> NewRow:
     row = {}
     for name, expression in zip(names, statement.values, strict=True):
         try:
-            row[name] = constant_value(with_plain_casts(expression, catalog), types[name])
+            row[name] = constant_value(with_plain_casts(expression, catalog), types[name], dialect)
         except SqlError as error:
             raise SqlError(f"The value of {name} is wrong. {error.message}", expression.position) from None
     if target.kind == "TABLE":
@@ -44,4 +45,4 @@ def insert_values(statement: InsertValues, catalog: Catalog) -> NewRow:
         raise SqlError("ROWTIME cannot be negative.")
     key_values = tuple(row.get(key.name) for key in target.key_columns)
     value = tuple(row.get(column.name) for column in target.value_columns)
-    return NewRow(target, None if key_values in ((), (None,)) else key_values, value, row.get("ROWTIME"))
+    return NewRow(target, None if key_values in ((), (None,)) else key_values, value, dialect, row.get("ROWTIME"))

@@ -7,8 +7,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from barnabas.sql.catalog.plans import Windows
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.language.statements import Window
+from barnabas.streams.windows import DEFAULT_GRACE_MS
 
 _DEFAULT_RETENTION_MS: Final = 86_400_000
 _MINUTE_MS, _HOUR_MS = 60_000, 3_600_000
@@ -23,12 +25,12 @@ def checked_duration(ms: int, name: str, *, least: int = 1) -> int:
     return ms
 
 
-def default_grace(size_ms: int) -> int:
-    """What a window leaves of a day."""
-    return max(_DEFAULT_RETENTION_MS - size_ms, 0)
+def default_grace(size_ms: int, *, least: int = _HOUR_MS) -> int:
+    """What a window leaves of a day. It is for results that come at once, since nobody wants to wait so long."""
+    return max(_DEFAULT_RETENTION_MS - size_ms, least)
 
 
-def windows_of(window: Window, silence: int | None, *, is_final: bool) -> Windows:
+def windows_of(window: Window, silence: int | None, dialect: Dialect, *, is_final: bool) -> Windows:
     size = checked_duration(window.size_ms, "A session's gap" if window.kind == "SESSION" else "SIZE")
     advance = size if window.advance_ms is None else checked_duration(window.advance_ms, "ADVANCE BY")
     if advance > size:
@@ -38,8 +40,9 @@ def windows_of(window: Window, silence: int | None, *, is_final: bool) -> Window
     retention = None if window.retention_ms is None else checked_duration(window.retention_ms, "RETENTION")
     if window.grace_ms is not None:
         grace = checked_duration(window.grace_ms, "GRACE PERIOD", least=0)
-    else:  # nobody wants to wait a day for a final result
-        grace = min(size // 60, _MINUTE_MS) if is_final else max(default_grace(size), _HOUR_MS)
+    else:
+        of_final = DEFAULT_GRACE_MS if dialect.waits_for_disorder else min(size // 60, _MINUTE_MS)
+        grace = of_final if is_final else default_grace(size)
         grace = grace if retention is None else min(grace, max(retention - size, 0))
     if retention is not None and retention < size + grace:
         raise SqlError("RETENTION must be at least the window's size plus its GRACE PERIOD.", window.position)

@@ -13,11 +13,12 @@ from msgspec import UNSET
 
 from barnabas.client.positions import ConsumerRecord
 from barnabas.sql.catalog import Source
-from barnabas.sql.formats import Format, codec
+from barnabas.sql.dialect import Dialect
+from barnabas.sql.execution.keys import with_null_key
+from barnabas.sql.formats import codec
 from barnabas.sql.formats.conversions import converter, fields_converter, finite
 from barnabas.sql.formats.memory import MemoryRegistry
 from barnabas.sql.runner.files import Header, Record, Window, as_json
-from barnabas.sql.types import Field
 from barnabas.streams.errors import SchemaNotLookedUp
 from barnabas.streams.serdes import BYTES, Windowed, session_keys, window_keys
 
@@ -44,15 +45,18 @@ def with_schemas(convert: Callable[[Any], T], item: Any) -> T:
 class _Side:
     """The keys or the values of a topic."""
 
-    def __init__(
-        self, format: Format, columns: tuple[Field, ...], topic: str, registry: MemoryRegistry, is_key: bool
-    ) -> None:
+    def __init__(self, source: Source, registry: MemoryRegistry, dialect: Dialect, *, is_key: bool) -> None:
+        format = source.key_format if is_key else source.value_format
+        columns = source.key_columns if is_key else source.value_columns
         self._format: Final = format
         self._columns: Final = columns
         self._is_absent: Final = is_key and not columns
         self._is_bare: Final = format.is_bare(len(columns), is_key=is_key) or format.name == "KAFKA"
-        self._codec: Final = codec(format, columns, is_key=is_key, topic=topic, registry=registry)
-        self._row: Final = fields_converter([each.name for each in columns], [converter(each.type) for each in columns])
+        plain = codec(format, columns, is_key=is_key, topic=source.topic, registry=registry, dialect=dialect)
+        has_null = is_key and dialect.has_standard_keys
+        self._codec: Final = with_null_key(plain, format, is_required=False) if has_null else plain
+        converters = [converter(each.type, dialect=dialect) for each in columns]
+        self._row: Final = fields_converter([each.name for each in columns], converters)
 
     def to_bytes(self, given: Any) -> bytes | None:
         if given is None or given is UNSET or self._is_absent:
@@ -89,10 +93,10 @@ def _plain(value: Any) -> Any:
 
 
 class TopicFormats:
-    def __init__(self, source: Source, registry: MemoryRegistry) -> None:
+    def __init__(self, source: Source, registry: MemoryRegistry, dialect: Dialect) -> None:
         self._source: Final = source
-        self._key: Final = _Side(source.key_format, source.key_columns, source.topic, registry, True)
-        self._value: Final = _Side(source.value_format, source.value_columns, source.topic, registry, False)
+        self._key: Final = _Side(source, registry, dialect, is_key=True)
+        self._value: Final = _Side(source, registry, dialect, is_key=False)
         window = source.window
         self._windowed: Final = window and (
             window_keys(BYTES, window.size_ms) if window.size_ms else session_keys(BYTES)

@@ -14,13 +14,18 @@ from msgspec import UNSET
 
 from barnabas.client.positions import ConsumerRecord
 from barnabas.sql.catalog import QueryPlan
+from barnabas.sql.dialect import DIALECT
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.execution import build, codecs_of
+from barnabas.sql.execution.failures import is_failure
 from barnabas.sql.language.scripts import split
-from barnabas.sql.runner.files import FileError, Inputs, Record
+from barnabas.sql.planning import PROPERTIES
+from barnabas.sql.runner.files import FileError, Inputs, Record, as_json
 from barnabas.sql.runner.records import TopicFormats, with_schemas
 from barnabas.sql.runner.script import Script
 from barnabas.streams import App, StreamsError
+from barnabas.streams.errors import RecordError
+from barnabas.streams.policies import Reported
 
 _MAX_HOPS: Final = 500
 
@@ -32,9 +37,9 @@ class Result(msgspec.Struct):
     warnings: list[str]
 
 
-def run(statements: str, inputs: Inputs) -> Result:
-    """Raises SqlError for a refused statement, and FileError for an input that cannot be sent."""
-    script = Script(inputs.topics)
+def run(statements: str, inputs: Inputs, dialect: str = PROPERTIES[DIALECT]) -> Result:
+    """Raises SqlError for a refused statement or a stopped query, and FileError for an input that cannot be sent."""
+    script = Script(inputs.topics, dialect)
     for piece in split(statements):
         script.execute(piece)
     with script.as_set():
@@ -42,10 +47,14 @@ def run(statements: str, inputs: Inputs) -> Result:
 
 
 def _run(script: Script, inputs: Inputs) -> Result:
-    records = [*_inserted(script), *_given(script, inputs.inputs)]
+    inserted, given = _inserted(script), _given(script, inputs.inputs)
+    origins = [f"the row of INSERT number {it}" for it in range(1, len(inserted) + 1)]
+    origins += [f"input {number}, {as_json(it).decode():.500}" for number, it in enumerate(inputs.inputs, 1)]
     try:
         queries = [_Query(plan, script) for plan in script.catalog.queries.values() if plan.target]
-        outputs = [output for record in records for output in _process(record, queries)]
+        outputs = [
+            output for pair in zip([*inserted, *given], origins, strict=True) for output in _process(*pair, queries)
+        ]
     except StreamsError as error:
         raise SqlError(f"A query has failed: {error}") from None
     return Result(
@@ -56,7 +65,7 @@ def _run(script: Script, inputs: Inputs) -> Result:
 def _inserted(script: Script) -> list[ConsumerRecord[Any, Any]]:
     records: list[ConsumerRecord[Any, Any]] = []
     for row, statement in script.rows:
-        of_keys, of_values = codecs_of(row.target, script.registry)
+        of_keys, of_values = codecs_of(row.target, script.registry, dialect=row.dialect)
         try:
             key = None if row.key is None else with_schemas(of_keys.encode, row.key)
             value = with_schemas(of_values.encode, row.value)
@@ -72,7 +81,7 @@ def _given(script: Script, inputs: list[Record]) -> list[ConsumerRecord[Any, Any
     read.sort(key=lambda source: not source.key_columns)  # of two on one topic, one may ignore the key
     for source in (*read, *script.catalog.sources.values()):
         if source.topic not in formats:
-            formats[source.topic] = TopicFormats(source, script.registry)
+            formats[source.topic] = TopicFormats(source, script.registry, script.dialect)
     records: list[ConsumerRecord[Any, Any]] = []
     for number, record in enumerate(inputs, 1):
         if record.topic not in formats:
@@ -88,7 +97,7 @@ def _given(script: Script, inputs: list[Record]) -> list[ConsumerRecord[Any, Any
     return records
 
 
-def _process(first: ConsumerRecord[Any, Any], queries: list[_Query]) -> list[Record]:
+def _process(first: ConsumerRecord[Any, Any], origin: str, queries: list[_Query]) -> list[Record]:
     outputs: list[Record] = []
     waiting = deque([(first, 0)])
     while waiting:
@@ -96,7 +105,7 @@ def _process(first: ConsumerRecord[Any, Any], queries: list[_Query]) -> list[Rec
         if hops > _MAX_HOPS:
             raise SqlError(f"Records return to the topic {record.topic} without end.")
         for query in queries:
-            for result in query.process(record):
+            for result in query.process(record, origin):
                 outputs.append(query.formats.from_bytes(result))
                 waiting.append((result, hops + 1))
     return outputs
@@ -105,21 +114,32 @@ def _process(first: ConsumerRecord[Any, Any], queries: list[_Query]) -> list[Rec
 class _Query:
     def __init__(self, plan: QueryPlan, script: Script) -> None:
         assert plan.target is not None
-        app = App("test", on_undecodable="skip", on_error="skip")
+        self._stops: Final = plan.dialect.stops_at_failures
+        self._reported: Final[dict[object, RecordError]] = {}
+        self._failure: RecordError | None = None
+        policy = Reported(self._report)
+        app = App("test", on_undecodable=policy, on_error=policy, on_null=policy, on_late=policy, on_future=policy)
         build(plan, app, script.registry)
-        self.formats: Final = TopicFormats(plan.target, script.registry)
+        self.formats: Final = TopicFormats(plan.target, script.registry, plan.dialect)
         self._id: Final = plan.id
         self._reads: Final = {source.topic for source in plan.sources}
         self._writes: Final = plan.target.topic
         self._driver: Final = app.test()
 
-    def process(self, record: ConsumerRecord[Any, Any]) -> list[ConsumerRecord[Any, Any]]:
+    def _report(self, error: RecordError, _: object) -> None:
+        if self._stops and is_failure(error):
+            self._failure = self._failure or error
+        self._reported.setdefault((error.step, type(error)), error)
+
+    def process(self, record: ConsumerRecord[Any, Any], origin: str) -> list[ConsumerRecord[Any, Any]]:
         if record.topic not in self._reads:
             return []
         self._driver.send(
             record.topic, record.value, key=record.key, timestamp=record.timestamp, headers=record.headers
         )
+        if self._failure:
+            raise SqlError(f"The query {self._id} stops at {origin}: {self._failure}")
         return self._driver.read(self._writes, key=bytes, value=bytes)
 
     def warnings(self) -> list[str]:
-        return [f"{self._id}: {warning}" for warning in self._driver.warnings]
+        return [f"{self._id}: {warning}" for warning in (*self._reported.values(), *self._driver.warnings)]

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from barnabas.client.schemas.schema import Schema
 from barnabas.sql.catalog import Catalog, Change
+from barnabas.sql.dialect import DIALECT, Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import schemas
 from barnabas.sql.formats.format import SCHEMA_TYPES
@@ -15,7 +16,6 @@ from barnabas.sql.language import statements as tree
 from barnabas.sql.language.parser import parse
 from barnabas.sql.language.scripts import Piece
 from barnabas.sql.planning import PLANNED, PROPERTIES, Facts, NewRow, needs, plan
-from barnabas.sql.planning.deviations import deviations
 from barnabas.sql.planning.facts import Topic
 from barnabas.sql.planning.upgrades import warnings_about
 from barnabas.sql.runner.files import FileError, TopicDescription, as_json
@@ -26,7 +26,10 @@ _SUBSTITUTION: Final = "ksql.variable.substitution.enable"
 
 
 class Script:
-    def __init__(self, topics: list[TopicDescription]) -> None:
+    """`dialect` stands for a server's setting."""
+
+    def __init__(self, topics: list[TopicDescription], dialect: str = PROPERTIES[DIALECT]) -> None:
+        self._dialect: Final = dialect
         self.catalog = Catalog()
         self.registry: Final = MemoryRegistry()
         self.topics: Final = {topic.name: Topic(topic.partitions) for topic in topics}
@@ -50,6 +53,10 @@ class Script:
             self.registry.add(subject, Schema(schema if is_text else as_json(schema).decode(), type), id)
         except ValueError as error:
             raise FileError(f"the schema of {subject} is refused: {error}") from None
+
+    @property
+    def dialect(self) -> Dialect:
+        return Facts(properties={DIALECT: self._dialect, **self._properties}).dialect
 
     def as_set(self) -> AbstractContextManager[None]:
         """A test has no server's file, so SET stands in for it."""
@@ -104,7 +111,8 @@ class Script:
         return Facts(
             topics=self.topics,
             schemas=found,
-            properties=self._properties,
+            properties={DIALECT: self._dialect, **self._properties},
+            defaulted=frozenset({DIALECT} - self._properties.keys()),
             number=self._changes,
             sql=text,
             assumes_topics=True,
@@ -112,7 +120,6 @@ class Script:
 
     def _apply(self, change: Change) -> None:
         self.warnings.extend(warnings_about(change, self.catalog))
-        self.warnings.extend(deviations(change.query.steps) if change.query else ())
         self.catalog = self.catalog.apply(change)
         self._changes += 1
         if change.is_warning:

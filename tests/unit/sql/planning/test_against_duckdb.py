@@ -1,7 +1,4 @@
-"""The same text gives DuckDB's rows: standard spellings, DISTINCT, FILTER and subqueries, over rows with NULLs.
-
-Conditions have no NOT, and groups and sums no NULL, because there the dialect follows ksqlDB.
-"""
+"""The same text gives DuckDB's rows: standard spellings, DISTINCT, FILTER and subqueries, over rows with NULLs."""
 
 import random
 from collections import Counter
@@ -30,7 +27,7 @@ SPELLINGS = [
     *(f"UNIX_TIMESTAMP(DATE_TRUNC('{it}', moment))" for it in UNITS),
     *(f"UNIX_TIMESTAMP(moment {sign} INTERVAL {it})" for it in INTERVALS for sign in "+-"),
     "UNIX_TIMESTAMP(moment::DATE + INTERVAL '36' HOUR)",
-    "COALESCE(moment > TIMESTAMP '2001-02-03 04:05:06' OR moment::DATE < DATE '1969-01-01', FALSE)",
+    "moment > TIMESTAMP '2001-02-03 04:05:06' OR moment::DATE < DATE '1969-01-01'",
 ]
 
 
@@ -53,7 +50,10 @@ class Trial:
             moment = self.pick(None, 1706659200000, 1709164800000, *[self.random.randint(-(10**12), 4 * 10**12)] * 6)
             row = self.pick(None, *range(5)), self.pick(None, *range(3)), self.pick(*TEXTS), moment
             row = None if self.random.random() < 0.15 else row
-            self._rows[name][number if name == "S1" else key] = row and (key, *row)
+            if name == "S1":
+                self._rows[name][number] = (key, *(row or [None] * 4))
+            else:
+                self._rows[name][key] = row and (key, *row)
             self.session.send(name, key, row, number)
 
     def expected(self, select):
@@ -82,21 +82,22 @@ class Trial:
             assert Counter(filter(None, latest.values())) == wanted, select
             assert Counter(self.session.pull(f"SELECT {', '.join(names)} FROM result;")) == wanted, select
         else:
-            stored = [
-                (*(key or [None]), *value)[-len(own) :] for key, value, _ in self.session.records("RESULT") if value
-            ]
+            nulls = [None] * len(self.session.catalog.sources["RESULT"].value_columns)
+            records = self.session.records("RESULT")
+            stored = [(*(key or [None]), *(value or nulls))[-len(own) :] for key, value, _ in records]
             assert Counter(row for row, _ in pushed) == wanted, select
         assert Counter(tuple(row[own.index(it)] for it in names) for row in stored) == wanted, select
-        warnings = [it for driver in self.session.drivers.values() for it in driver.warnings]
-        assert not [it for it in warnings if type(it).__name__ != "NullRecord"]
+        assert not [it for driver in self.session.drivers.values() for it in driver.warnings]
 
     def condition(self):
-        return self.pick("a > 1", "b IS NOT NULL", "a <> b", "MOD(a, 2) = 0 OR b IS NULL")
+        return self.pick(
+            "a > 1", "b IS NOT NULL", "a <> b", "NOT (a < b)", "a NOT IN (1, 2)", "MOD(a, 2) = 0 OR b IS NULL"
+        )
 
     def call(self):
         value = self.pick("a", "b", "a + b")
         call = self.pick("COUNT(*)", f"COUNT({value})", *[f"COUNT(DISTINCT {value})"] * 3, f"SUM(DISTINCT {value})")
-        return f"COALESCE({call}{self.pick('', f' FILTER (WHERE {self.condition()})')}, 0)::INT"
+        return f"({call}{self.pick('', f' FILTER (WHERE {self.condition()})')})::INT"
 
     def level(self, kind, rows, unused):
         """A query that reads the columns k, a and b, and gives them. Returns its kind too."""
@@ -108,7 +109,7 @@ class Trial:
                 "TABLE",
                 (
                     f"SELECT x.{key} AS k, {self.call()} AS a, {self.call()} AS b FROM {rows} x"
-                    f" WHERE x.{key} IS NOT NULL GROUP BY x.{key} HAVING COUNT(*) > {self.pick(0, 0, 1)}"
+                    f" GROUP BY x.{key}{self.pick('', '', ' HAVING COUNT(*) > 1')}"
                 ),
             ),
         ]
@@ -146,7 +147,7 @@ def test_spellings(seed):
 
 def test_aggregates_with_and_without_groups(trial):
     source, calls = trial.pick("S1", "T1"), f"{trial.call()} AS x, {trial.call()} AS y"
-    grouped = f"SELECT COALESCE(b, 9) AS g, {calls} FROM {source} GROUP BY g HAVING COUNT(*) > 0 AND x >= 0"
+    grouped = f"SELECT b AS g, {calls} FROM {source} GROUP BY g{trial.pick('', ' HAVING x >= 0')}"
     trial.compare("TABLE", trial.pick(grouped, f"SELECT {calls} FROM {source}"), source)
 
 
