@@ -64,7 +64,9 @@ def _join(app: App) -> None:
 
 
 def _windowed_sum(app: App) -> None:
-    sums = app.stream("orders", value=Order).group_by_key().window(tumbling(60)).sum(lambda order: order.amount)
+    sums = (
+        app.stream("orders", value=Order).group_by_key().window(tumbling(60, grace=0)).sum(lambda order: order.amount)
+    )
     sums.to_stream().map(lambda total: _Total(total or 0)).to("OUT", key=window_keys(TEXT, 60_000))
 
 

@@ -56,7 +56,7 @@ def main(kind: str, name: str, bootstrap: str, state_dir: str, commit_ms: str) -
         sales = orders.join(users, lambda it, user: Sale(it.id, user.name, it.amount * it.price, user.country))
         sales.to(out)
     else:
-        sums = orders.group_by_key().window(tumbling(60)).sum(lambda order: order.amount, name="sums")
+        sums = orders.group_by_key().window(tumbling(60, grace=0)).sum(lambda order: order.amount, name="sums")
         results = sums.final() if kind == "final" else sums.per_commit()
         results.with_key.map_items(lambda at, total: (at.key, Sum(at.start, at.end, total))).to(out)
     app.run()

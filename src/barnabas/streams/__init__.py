@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from barnabas.streams.dsl.table import TableWithKey as TableWithKey
     from barnabas.streams.dsl.table import WindowedTable as WindowedTable
     from barnabas.streams.errors import FutureRecord as FutureRecord
+    from barnabas.streams.errors import KeylessRecord as KeylessRecord
     from barnabas.streams.errors import LateRecord as LateRecord
     from barnabas.streams.errors import MisplacedKeys as MisplacedKeys
     from barnabas.streams.errors import NullRecord as NullRecord
@@ -57,8 +58,8 @@ _NAMES: Final = {
     "dsl.grouped": "Cogrouped Grouped GroupedInWindows GroupedTable",
     "dsl.stream": "Stream StreamWithKey",
     "dsl.table": "GlobalTable Table TableWithKey WindowedTable",
-    "errors": "FutureRecord LateRecord MisplacedKeys NullRecord QueryError RecordError StateUnavailable StepFailed "
-    "StreamsError TopologyError UndecodableInput",
+    "errors": "FutureRecord KeylessRecord LateRecord MisplacedKeys NullRecord QueryError RecordError StateUnavailable "
+    "StepFailed StreamsError TopologyError UndecodableInput",
     "policies": "DeadLetterTopic",
     "processors.processor": "Processor Record",
     "processors.stores": "KeyValueStore SessionStore WindowStore",

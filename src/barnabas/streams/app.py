@@ -12,7 +12,7 @@ from barnabas.streams.dsl.flow import Flow, plain
 from barnabas.streams.dsl.stream import Stream
 from barnabas.streams.dsl.table import GlobalTable, Table, materialized
 from barnabas.streams.errors import QueryError, TopologyError
-from barnabas.streams.policies import Policies, Policy
+from barnabas.streams.policies import DeadLetterTopic, Policies, Policy
 from barnabas.streams.runtime.settings import Options, split_options
 from barnabas.streams.serdes import JSON, TEXT, Declared, serde_of
 from barnabas.streams.topology.description import Description, describe
@@ -49,9 +49,12 @@ class App:
             the cluster that `barnabas dev` runs in the current directory.
         on_undecodable: the policy for a record whose key, value or timestamp cannot be read.
         on_error: the policy for a record on which your code raises an exception.
-        on_late: the policy for a record that belongs in a closed window.
-        on_null: the policy for a record without the key or the value that a step needs.
-        on_future: the policy for a timestamp beyond `max_ahead`. By default like `on_undecodable`, but it never stops.
+        on_late: the policy for a record that belongs in a closed window. By default it goes to the topic
+            `<name>-dead-letters`.
+        on_null: the policy for a record without a key or a value in a table, an aggregate or a join. By default None
+            is a group, a table's record without a key is a dead letter, and the others are skipped.
+        on_future: the policy for a timestamp beyond `max_ahead`. By default it is that of `on_undecodable` or else of
+            `on_late`, but it never stops.
         retired: the names of stores and repartition topics that an edit has given up on purpose.
         migrations: by a store's name, the functions that convert its earlier values, oldest first.
         options: how it runs, such as `guarantee` and `standbys`, and the client's settings for TLS and SASL.
@@ -64,20 +67,29 @@ class App:
         *,
         on_undecodable: Policy = "stop",
         on_error: Policy = "stop",
-        on_late: Policy = "skip",
-        on_null: Policy = "skip",
+        on_late: Policy | None = None,
+        on_null: Policy | None = None,
         on_future: Policy | None = None,
         retired: Iterable[str] = (),
         migrations: Mapping[str, Sequence[Callable[[Any], Any]]] | None = None,
         **options: Unpack[Options],
     ) -> None:
-        self._graph: Final = Graph(name, migrations)
+        self._graph: Final = Graph(name, migrations, groups_none=on_null is None)
         self.name: Final = name
         self.bootstrap = "127.0.0.1:9092" if bootstrap is None else bootstrap
         self.names_cluster: Final = bootstrap is not None
+        own = DeadLetterTopic()
+        on_late = own if on_late is None else on_late
         if on_future is None:
-            on_future = "skip" if on_undecodable == "stop" else on_undecodable
-        self.policies: Final = Policies(on_undecodable, on_error, on_late, on_null, on_future)
+            on_future = on_undecodable if on_undecodable != "stop" else on_late if on_late != "stop" else own
+        self.policies: Final = Policies(
+            on_undecodable,
+            on_error,
+            on_late,
+            "skip" if on_null is None else on_null,
+            on_future,
+            own if on_null is None else on_null,
+        ).named_for(name)
         self.retired: Final = frozenset([retired] if isinstance(retired, str) else retired)
         self.settings, self.security = split_options(options)
         self._ahead_in_tests: Final = options.get("max_ahead")

@@ -61,6 +61,10 @@ class NullRecord(RecordError):
     """A record has no key or no value, and the step needs one."""
 
 
+class KeylessRecord(NullRecord):
+    """A table or an aggregate cannot keep a record, because it has no key."""
+
+
 class QueryError(StreamsError):
     """A query on a store cannot be answered."""
 

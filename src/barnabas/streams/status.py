@@ -140,6 +140,10 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     """See `keys_by_store`."""
     edited: tuple[str, ...] = ()
     """The results whose checksum has ever changed."""
+    with_none: tuple[str, ...] = ()
+    """The aggregates of tables that have always had the group None. Others would subtract rows that they lack."""
+    dead_letters: tuple[str, ...] = ()
+    """The topics of its policies."""
 
 
 class Misplaced(msgspec.Struct, frozen=True):

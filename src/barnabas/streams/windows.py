@@ -3,18 +3,28 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from barnabas.streams.errors import TopologyError
 
 Duration: TypeAlias = float | timedelta
 """Seconds, or a timedelta."""
 
+DEFAULT_GRACE_MS: Final = 60_000
+"""For all windows and joins of streams. Disorder comes from producers' batches, retries and clocks, so it does not
+depend on a window's size.
+"""
+
 
 @dataclass(frozen=True)
-class TimeWindows:
+class _WithGrace:
+    is_grace_given: bool = field(default=True, kw_only=True, repr=False, compare=False)
+
+
+@dataclass(frozen=True)
+class TimeWindows(_WithGrace):
     """Windows of `size` ms that start every `advance` ms. They include their start, but not their end."""
 
     size: int
@@ -33,7 +43,7 @@ class TimeWindows:
 
 
 @dataclass(frozen=True)
-class SlidingWindows:
+class SlidingWindows(_WithGrace):
     """A window of `size` ms for each distinct set of records. It includes its start and its end."""
 
     size: int
@@ -44,7 +54,7 @@ class SlidingWindows:
 
 
 @dataclass(frozen=True)
-class SessionWindows:
+class SessionWindows(_WithGrace):
     """A key's records that are at most `gap` ms apart form one window, from the first to the last."""
 
     gap: int
@@ -57,30 +67,36 @@ class SessionWindows:
 Windows: TypeAlias = TimeWindows | SlidingWindows | SessionWindows
 
 
-def tumbling(size: Duration, *, grace: Duration = 0) -> TimeWindows:
+def tumbling(size: Duration, *, grace: Duration | None = None) -> TimeWindows:
     """Windows that follow each other without gaps, counted from 1970 in UTC.
 
-    A window takes records until the stream's time is `grace` past its end.
+    A window takes records until the stream's time is `grace` past its end. The default is a minute.
     """
     return hopping(size, every=size, grace=grace)
 
 
-def hopping(size: Duration, every: Duration, *, grace: Duration = 0) -> TimeWindows:
+def hopping(size: Duration, every: Duration, *, grace: Duration | None = None) -> TimeWindows:
     """Windows of one size that overlap: a new one starts `every` so often."""
-    windows = TimeWindows(millis(size, "size", least=1), millis(every, "every", least=1), millis(grace, "grace"))
+    size_ms, every_ms = millis(size, "size", least=1), millis(every, "every", least=1)
+    windows = TimeWindows(size_ms, every_ms, grace_ms(grace), is_grace_given=grace is not None)
     if windows.advance > windows.size:
         raise TopologyError(f"every={every} is longer than size={size}, so some records would be in no window")
     return windows
 
 
-def sliding(size: Duration, *, grace: Duration = 0) -> SlidingWindows:
+def sliding(size: Duration, *, grace: Duration | None = None) -> SlidingWindows:
     """A window that ends at each record, and one that starts just after it if a later record falls into that."""
-    return SlidingWindows(millis(size, "size"), millis(grace, "grace"))
+    return SlidingWindows(millis(size, "size"), grace_ms(grace), is_grace_given=grace is not None)
 
 
-def session(gap: Duration, *, grace: Duration = 0) -> SessionWindows:
+def session(gap: Duration, *, grace: Duration | None = None) -> SessionWindows:
     """Windows of activity: a key's session ends when it has had no record for longer than `gap`."""
-    return SessionWindows(millis(gap, "gap", least=1), millis(grace, "grace"))
+    return SessionWindows(millis(gap, "gap", least=1), grace_ms(grace), is_grace_given=grace is not None)
+
+
+def grace_ms(grace: Duration | None) -> int:
+    """The grace that the user has given, or the default."""
+    return DEFAULT_GRACE_MS if grace is None else millis(grace, "grace")
 
 
 def millis(duration: Duration, name: str, *, least: int = 0) -> int:

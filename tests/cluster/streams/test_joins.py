@@ -37,7 +37,9 @@ def test_joins_and_timers_go_on_after_a_restart(barnabas, tmp_path):
         app = App("shop", barnabas.bootstrap, state_dir=state_dir, **access)
         orders, payments = app.table("orders"), app.stream("payments")
         orders.join(app.table("products"), lambda _, name: name, on=lambda product: product).to("labels")
-        paid = orders.to_stream().left_join(payments, lambda _, cents: cents or 0, within=3600, close_after_silence=0.2)
+        paid = orders.to_stream().left_join(
+            payments, lambda _, cents: cents or 0, within=3600, close_after_silence=0.2, grace=0
+        )
         paid.to("paid")
         payments.process(Report).to("reports")
         return app

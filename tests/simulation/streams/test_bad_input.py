@@ -38,11 +38,14 @@ def in_windows(windows, rows):
 @pytest.mark.parametrize(
     ("steps", "last"),
     [
-        (partial(in_windows, tumbling(3600)), [3]),
-        (partial(in_windows, session(3600)), [3]),
-        (partial(in_windows, sliding(3600)), [3]),
-        (lambda rows: in_windows(tumbling(3600), rows.repartition()), [3]),
-        (lambda rows: rows.filter(lambda it: it == NOON + 2).join(rows, lambda a, b: a - b, within=60), [0, 1, 2]),
+        (partial(in_windows, tumbling(3600, grace=0)), [3]),
+        (partial(in_windows, session(3600, grace=0)), [3]),
+        (partial(in_windows, sliding(3600, grace=0)), [3]),
+        (lambda rows: in_windows(tumbling(3600, grace=0), rows.repartition()), [3]),
+        (
+            lambda rows: rows.filter(lambda it: it == NOON + 2).join(rows, lambda a, b: a - b, within=60, grace=0),
+            [0, 1, 2],
+        ),
     ],
 )
 def test_time_that_has_jumped_goes_back_with_the_windows_that_it_had_expired(steps, last):
@@ -79,7 +82,7 @@ async def test_in_a_sorted_input_a_row_from_the_future_is_one_dead_letter(shop):
     def build(bootstrap):
         app = App("shop", bootstrap, on_undecodable=DeadLetterTopic("bad"))
         app.stream("in").to("between")
-        app.stream("between", timestamp=int).group_by_key().window(tumbling(3600)).reduce(max).to("out")
+        app.stream("between", timestamp=int).group_by_key().window(tumbling(3600, grace=0)).reduce(max).to("out")
         return app
 
     await shop.admin.create_topics([NewTopic("between", 1), NewTopic("bad", 1)])

@@ -98,7 +98,7 @@ async def test_the_first_backlog_ends_although_a_tasks_results_come_back_to_it(s
         app = App("shop", bootstrap, quiet_after=5)
         rows = app.stream("in")
         joined = rows.left_join(rows.group_by(str).count(name="all"), lambda *_: 1)
-        joined.group_by_key().window(tumbling(10)).count(name="seen").final().to("out")
+        joined.group_by_key().window(tumbling(10, grace=0)).count(name="seen").final().to("out")
         return app
 
     await send(shop, "in", 1000, 900_000, 2000)
@@ -201,7 +201,7 @@ def test_a_clock_that_is_reset_holds_no_window_open(has_new_keys):
     def build(bootstrap):
         stream = (app := hasty(bootstrap)).stream("in")
         grouped = stream.group_by(str) if has_new_keys else stream.group_by_key()
-        grouped.window(tumbling(2)).count(name="seen").final().to("out")
+        grouped.window(tumbling(2, grace=0)).count(name="seen").final().to("out")
         return app
 
     @story
@@ -223,8 +223,10 @@ def test_a_clock_that_is_reset_holds_no_window_open(has_new_keys):
 async def test_a_rare_row_of_a_join_gets_its_final_result_on_a_busy_partition(shop):
     def build(bootstrap):
         app = hasty(bootstrap)
-        pairs = app.stream("in").join(app.stream("other"), lambda left, _: left, within=0.1)
-        pairs.filter(lambda it: it == 500).group_by_key().window(tumbling(2)).count(name="seen").final().to("out")
+        pairs = app.stream("in").join(app.stream("other"), lambda left, _: left, within=0.1, grace=0)
+        pairs.filter(lambda it: it == 500).group_by_key().window(tumbling(2, grace=0)).count(name="seen").final().to(
+            "out"
+        )
         return app
 
     await shop.admin.create_topics([NewTopic("other", 2)])
@@ -242,7 +244,7 @@ async def test_a_rare_row_of_a_join_gets_its_final_result_on_a_busy_partition(sh
 async def test_a_restart_without_wait_for_backlog_closes_windows_before_the_backlog_ends(shop):
     def build(bootstrap):
         app = hasty(bootstrap, wait_for_backlog=waits)
-        app.stream("in").group_by_key().window(tumbling(10)).count(name="seen").final().to("out")
+        app.stream("in").group_by_key().window(tumbling(10, grace=0)).count(name="seen").final().to("out")
         return app
 
     def is_reached(inputs, ends):
@@ -264,7 +266,7 @@ async def test_a_restart_without_wait_for_backlog_closes_windows_before_the_back
 async def test_a_changelog_of_0_4_expires_while_it_is_restored_and_gets_no_warning(shop):
     def build(bootstrap):
         app = hasty(bootstrap, wait_for_backlog=False)
-        app.stream("in").group_by_key().window(tumbling(60)).count(name="seen").to("out")
+        app.stream("in").group_by_key().window(tumbling(60, grace=0)).count(name="seen").to("out")
         return app
 
     def restored(store, rows):

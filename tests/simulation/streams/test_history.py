@@ -25,7 +25,7 @@ def looking_up(bootstrap, history=None, **options):
 
 def pairing(bootstrap):
     app = hasty(bootstrap)
-    app.stream("in").left_join(app.stream("other"), lambda *_: 1, within=0.1, name="found").to("out")
+    app.stream("in").left_join(app.stream("other"), lambda *_: 1, within=0.1, name="found", grace=0).to("out")
     return app
 
 

@@ -234,7 +234,7 @@ async def test_latest_means_the_first_start_also_if_no_record_came_before_the_se
 def counting_until_silence(bootstrap):
     app = App("shop", bootstrap)
     grouped = app.stream("in", value=str, timestamp=lambda _: START_MS).group_by_key()
-    grouped.window(tumbling(1), close_after_silence=3).count().final().to("out")
+    grouped.window(tumbling(1, grace=0), close_after_silence=3).count().final().to("out")
     return app
 
 
@@ -337,7 +337,7 @@ async def test_a_backlog_loses_no_record_between_group_by_and_its_windows(shop):
         seconds = app.stream(
             "in", value=int, timestamp=lambda second: (START_MS // 100_000 - 50) * 100_000 + 1000 * second
         )
-        seconds.group_by(lambda _: "all").window(tumbling(100)).count().final().to("out")
+        seconds.group_by(lambda _: "all").window(tumbling(100, grace=0)).count().final().to("out")
         return app
 
     for partition, step in enumerate((1, 4)):
@@ -351,7 +351,7 @@ async def test_a_backlog_loses_no_record_between_group_by_and_its_windows(shop):
 async def test_a_rebuilt_store_warns_only_if_retention_may_have_taken_open_windows(shop):
     def windowed(bootstrap):
         app = App("shop", bootstrap)
-        app.stream("in", value=str).group_by_key().window(tumbling(1)).count(name="seen").to("out")
+        app.stream("in", value=str).group_by_key().window(tumbling(1, grace=0)).count(name="seen").to("out")
         return app
 
     host, place = shop.start(windowed), ("shop-seen-changelog", 0)

@@ -21,7 +21,7 @@ def joining(bootstrap, **options):
 def merging(bootstrap):
     app = App("shop", bootstrap)
     both = app.stream("in", value=int).merge(app.stream("other", value=int))
-    both.group_by_key().window(tumbling(1)).reduce(max).to("out")
+    both.group_by_key().window(tumbling(1, grace=0)).reduce(max).to("out")
     return app
 
 

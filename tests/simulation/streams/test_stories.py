@@ -213,7 +213,7 @@ async def test_windows_wait_for_a_task_that_is_behind_but_not_for_an_idle_one(sh
     def regrouping(bootstrap):
         app = App("shop", bootstrap, on_late="stop")
         moved = app.stream("in", value=str).filter(lambda it: it != "left out").repartition(partitions=1)
-        moved.group_by_key().window(tumbling(1)).count().final().to("out")
+        moved.group_by_key().window(tumbling(1, grace=0)).count().final().to("out")
         return app
 
     async def send(host, timestamp, values=KEYS):

@@ -29,7 +29,7 @@ def writing(bootstrap):
 
 def reading(bootstrap, **options):
     app = App("second", bootstrap, wait_for_backlog=False, quiet_after=5)
-    app.stream("between", **options).group_by_key().window(tumbling(1)).count().final().to("out")
+    app.stream("between", **options).group_by_key().window(tumbling(1, grace=0)).count().final().to("out")
     return app
 
 

@@ -17,7 +17,7 @@ from tests.support.streams.tasks import Tasks
 
 DAY = 86_400
 SECONDS = [100, 101, 104, 112, 113, 500, 503, DAY, DAY + 1, 9000 * DAY]
-KINDS = [tumbling(10), hopping(10, every=5), sliding(5), session(3), "join"]
+KINDS = [tumbling(10, grace=0), hopping(10, every=5, grace=0), sliding(5, grace=0), session(3, grace=0), "join"]
 
 
 def application(kind, **options):
@@ -25,7 +25,7 @@ def application(kind, **options):
     moved = app.stream("in", key=str, value=int).rekey(lambda _: "all")
     if kind == "join":
         odd, even = moved.filter(lambda it: it % 2), moved.filter(lambda it: not it % 2)
-        odd.outer_join(even, lambda *pair: str(pair), within=2, **options).to("out")
+        odd.outer_join(even, lambda *pair: str(pair), within=2, grace=0, **options).to("out")
     else:
         moved.group_by_key().window(kind, **options).count().final().to("out")
     return app
@@ -100,13 +100,13 @@ def test_only_a_timestamp_that_closes_a_window_asks_for_a_watermark():
 
 def test_totals_that_are_not_stored_yet_close_in_strides_too(monkeypatch):
     monkeypatch.setattr(WindowedStep, "STRIDE", 1)
-    tasks = Tasks(application(tumbling(10)), is_governed=True)
+    tasks = Tasks(application(tumbling(10, grace=0)), is_governed=True)
     send(tasks, range(0, 70, 10))
     assert (clear(tasks), len(tasks.written("out"))) == (3, 6)
 
 
 def test_a_watermark_waits_for_the_records_that_it_names():
-    tasks = Tasks(application(tumbling(10)), is_governed=True)
+    tasks = Tasks(application(tumbling(10, grace=0)), is_governed=True)
     send(tasks, [100, 200])
     offer(tasks, more=1)
     tasks.advance(1)
@@ -116,7 +116,7 @@ def test_a_watermark_waits_for_the_records_that_it_names():
 
 def test_nothing_waits_where_no_record_can_overtake_another():
     app = App("shop")
-    app.stream("in").repartition(name="a").group_by(str).window(tumbling(1)).reduce(max, name="b")
+    app.stream("in").repartition(name="a").group_by(str).window(tumbling(1, grace=0)).reduce(max, name="b")
     topology = app.topology()
     timings = [topology.timing_of(topology.sub_topologies[-1], topology.partition_counts({"in": n})) for n in (1, 2)]
     assert [(len(it.paced), len(it.gated)) for it in timings] == [(0, 0), (1, 1)]
@@ -179,7 +179,7 @@ def feed(tasks, *records, restarts=False):
 @pytest.mark.parametrize("history", [None, 1])
 def test_a_held_result_meets_the_row_of_its_time_which_is_then_forgotten(history):
     app = App("shop")
-    alone = app.stream("in").left_join(app.stream("other"), lambda it, _: it, within=50)
+    alone = app.stream("in").left_join(app.stream("other"), lambda it, _: it, within=50, grace=0)
     alone.left_join(app.table("prices", history=history).map(str), lambda *pair: pair).to("out")
     tasks = Tasks(app, is_governed=True)
     records = ("in", 1), ("prices", 2), ("in", 3), ("prices", 10), ("prices", 20), ("other", 99), ("in", 200)
@@ -215,7 +215,7 @@ def test_the_slower_stream_holds_a_joins_time_until_it_is_quiet(restarts):
 
 
 def test_a_silent_stream_does_not_hold_a_join_that_is_always_busy():
-    tasks = pairs(within=2)
+    tasks = pairs(within=2, grace=0)
     for second in range(0, 80, 10):
         feed(tasks, ("in", second))
         tasks.advance(QUIET / 5)
@@ -230,7 +230,7 @@ def test_a_partner_on_the_edge_of_the_window_has_not_expired():
     assert feed(pairs(within=(0, 10)), ("in", 10), ("in", 20), ("other", 20)) == [[10, 20], [20, 20]]
 
 
-def test_a_partner_that_comes_after_a_quiet_partition_has_followed_the_others_is_counted():
+def test_a_partner_that_comes_after_a_quiet_partition_has_followed_the_others_is_late():
     tasks = pairs(within=2)
     feed(tasks, ("in", 10))
     keep_quiet(tasks, QUIET)
@@ -238,11 +238,13 @@ def test_a_partner_that_comes_after_a_quiet_partition_has_followed_the_others_is
     peers = Checkpoint(marks={"pairs-left/time": 99_000})
     task.governor.offer(Watermark(time=FOREVER, ends=ends, cut=ends, wanted=-1, peers=peers))
     tasks.advance(QUIET)
-    assert feed(tasks, ("other", 11)) == [[10, None], [10, 11]]
-    assert task.counters["pairs"].out_of_order == 1
+    assert feed(tasks, ("other", 11)) == [[10, None]]
+    assert task.counters["pairs"].dead_letters == 1
 
 
-@pytest.mark.parametrize(("kind", "counts"), [(tumbling(10), (1, 0)), (sliding(5), (1, 0)), (session(3), (0, 1))])
+@pytest.mark.parametrize(
+    ("kind", "counts"), [(tumbling(10, grace=0), (1, 0)), (sliding(5, grace=0), (1, 0)), (session(3, grace=0), (0, 1))]
+)
 def test_so_is_a_record_whose_window_the_others_have_closed(kind, counts):
     app = App("shop")
     app.stream("in").group_by_key().window(kind).count(name="seen").final().to("out")
@@ -277,10 +279,12 @@ def test_so_is_one_whose_row_has_gone_since(gone):
     assert tasks.tasks["in", 0].counters["priced"].out_of_order == 1
 
 
-@pytest.mark.parametrize("window", [None, tumbling(100), sliding(100), session(100)], ids=str)
+@pytest.mark.parametrize(
+    "window", [None, tumbling(100, grace=0), sliding(100, grace=0), session(100, grace=0)], ids=str
+)
 def test_so_is_a_held_result_that_is_reduced_after_a_newer_record(window):
     app = App("shop")
-    alone = app.stream("in").left_join(app.stream("other"), lambda it, _: it, within=2)
+    alone = app.stream("in").left_join(app.stream("other"), lambda it, _: it, within=2, grace=0)
     groups = alone.merge(app.stream("more")).group_by_key()
     (groups.window(window) if window else groups).reduce(lambda _, new: new, name="last").to("out")
     tasks = Tasks(app, is_governed=True)

@@ -38,6 +38,8 @@ def show_application(found: Overview, *, as_json: bool) -> None:
     say(f"application {found.name}: {found.state}, {guarantee}, {pace}")
     for warning in [*sorted({it.warning for it in found.instances if it.warning}), *found.losses]:
         say(f"warning: {on_one_line(warning)}")
+    if found.dead_letters:
+        say(f"dead letters go to {on_one_line(', '.join(found.dead_letters))}")
     _show_section(
         ["instance", "state", "active tasks", "commits", "seconds since report", "waits for", "error"],
         [

@@ -12,6 +12,7 @@ import msgspec
 from barnabas.client.partitioner import partition_for_key
 from barnabas.streams.errors import TopologyError
 from barnabas.streams.serdes import JSON, PYTHON_KEY, TEXT, TEXT_OR_JSON, Declared, Serde, Windowed, json_of, serde_of
+from barnabas.streams.serdes.none_keys import or_none
 from barnabas.streams.serdes.windowed import size_of_times
 from barnabas.streams.steps.origins import AddOrigin, DropOrigin
 from barnabas.streams.steps.stateless import Function
@@ -50,11 +51,14 @@ class Flow(msgspec.Struct, frozen=True):
     value: Serde[Any] | None
     is_rekeyed: bool = False
     """Whether a key may now be in the wrong partition."""
+    is_grouped: bool = False
+    """Whether None is a key like any other."""
 
     @property
     def stored_key(self) -> Serde[Any]:
         """The keys' format in stores and internal topics."""
-        return serde_of(self.key, is_key=True).for_store(is_key=True)
+        stored = serde_of(self.key, is_key=True).for_store(is_key=True)
+        return or_none(stored) if self.is_grouped else stored
 
     @property
     def stored_value(self) -> Serde[Any]:
@@ -64,6 +68,16 @@ class Flow(msgspec.Struct, frozen=True):
     def but(self, **changes: Any) -> Flow:
         """A copy with other fields."""
         return msgspec.structs.replace(self, **changes)
+
+    def grouped(self) -> Flow:
+        """The same records, on their way to an aggregate."""
+        return self.but(is_grouped=self.graph.groups_none)
+
+    def keeping_none(self) -> Flow:
+        """Call it for a step that has a store by key."""
+        if self.is_grouped:
+            self.graph.gather_none(self.node)
+        return self
 
     def named(self, name: str | None, kind: str) -> str:
         """The given name, or one such as `orders-count`."""
@@ -99,6 +113,7 @@ class Flow(msgspec.Struct, frozen=True):
             _common([flow.key for flow in flows], by_name=True),
             _common([flow.value for flow in flows], by_name=False),
             not all(flow.is_beside(first) for flow in flows),
+            any(flow.is_grouped for flow in flows),
         )
 
     def repartitioned(self, name: str, *, key: Serde[Any] | None = None, partitions: int | None = None) -> Flow:
@@ -145,7 +160,9 @@ class Flow(msgspec.Struct, frozen=True):
         sink = Sink(topic, of_keys.for_topic(topic, is_key=True), of_values.for_topic(topic, is_key=False), partition)
         if partition and (times := size_of_times(of_keys)):
             sink = msgspec.structs.replace(sink, partition=partial(_by_inner_key, times), partitions_bytes=True)
-        self.graph.add_sink(self.node, msgspec.structs.replace(sink, is_rekeyed=self.is_rekeyed))
+        gathers_none = self.is_grouped and not self.is_rekeyed
+        sink = msgspec.structs.replace(sink, is_rekeyed=self.is_rekeyed, gathers_none=gathers_none)
+        self.graph.add_sink(self.node, sink)
 
 
 def _by_inner_key(times: int, key: bytes, value: object, count: int) -> int:

@@ -47,7 +47,7 @@ class Grouped(Generic[K, V]):
     """A stream whose records are grouped by key."""
 
     def __init__(self, flow: Flow) -> None:
-        self._flow: Final = flow
+        self._flow: Final = flow.grouped()
 
     def window(
         self, windows: Windows, *, retention: Duration | None = None, close_after_silence: Duration | None = None
@@ -128,7 +128,7 @@ class GroupedTable(Generic[K, V]):
     """A table whose rows are grouped by a new key. A group whose last row has left keeps its result, such as 0."""
 
     def __init__(self, pairs: Flow, value: Serde[V] | None) -> None:
-        self._pairs: Final = pairs
+        self._pairs: Final = pairs.grouped()
         self._value: Final = value
 
     def count(self, *, name: str | None = None) -> table.Table[K, int]:
@@ -225,9 +225,10 @@ class InWindows(msgspec.Struct, frozen=True):
                 needed = 2 * size + grace + 1  # a new window starts from the one before it, which may have closed
             case _:
                 raise TopologyError(f"window takes tumbling(), hopping(), sliding() or session(), not {windows!r}")
+        least = needed if windows.is_grace_given else needed - grace
         return cls(
             windows,
-            needed if retention is None else millis(retention, "retention", least=needed),
+            needed if retention is None else max(millis(retention, "retention", least=least), needed),
             None if silence is None else millis(silence, "close_after_silence") / 1000,
         )
 
@@ -249,7 +250,8 @@ class InWindows(msgspec.Struct, frozen=True):
         )
         results = _stored(flow, fold, spec, partial(self._step, Windowing(store, fold, self.silence)))
         results.node.has_windows, results.node.silence = True, self.silence
-        return table.WindowedTable(results.but(key=WindowedKeys(flow.stored_key), value=value), View.of_store(store))
+        results = results.but(key=WindowedKeys(flow.stored_key), value=value, is_grouped=False)
+        return table.WindowedTable(results, View.of_store(store))
 
     def _step(self, windowing: Windowing, context: Context) -> Step:
         match self.windows:
@@ -273,7 +275,7 @@ def _aggregate(
 
 def _stored(flow: Flow, fold: Fold, spec: StoreSpec, make: Callable[[Context], Step]) -> Flow:
     store = flow.graph.add_store(spec)
-    results = flow.by_key(store).then(fold.kind, make, store, writes=[store])
+    results = flow.by_key(store).then(fold.kind, make, store, writes=[store]).keeping_none()
     results.node.needs_order = "key" if fold.amount is None else ""
     return results.but(origin=store)
 

@@ -19,7 +19,7 @@ from barnabas.streams.steps.joins.tables import LatestUpdates, TableJoin, joined
 from barnabas.streams.steps.joins.windowed import JoinWindow, MarkSide, WindowJoin
 from barnabas.streams.steps.tables import Materialize, View
 from barnabas.streams.topology.nodes import Sink, Source, StoreSpec
-from barnabas.streams.windows import Duration, millis
+from barnabas.streams.windows import Duration, grace_ms, millis
 
 Within: TypeAlias = Duration | tuple[Duration, Duration]
 """How far apart partners may be. A pair says how much older, and how much newer, the right one may be."""
@@ -90,6 +90,8 @@ def tables(left: Rows, right: Rows, joiner: Joiner, name: str | None) -> Rows:
         left = _table_beside(left, right[0], f"{name}-left")
     else:
         right = _table_beside(right, left[0], f"{name}-right")
+    if is_grouped := left[0].is_grouped or right[0].is_grouped:
+        left, right = ((flow, view if flow.is_grouped else view.without_none()) for flow, view in (left, right))
     sides = [
         flow.then(
             _kind(joiner),
@@ -101,7 +103,8 @@ def tables(left: Rows, right: Rows, joiner: Joiner, name: str | None) -> Rows:
     ]
     node = left[0].graph.add("merge", [side.node for side in sides], name=name)
     node.repeated = joiner.function
-    return left[0].but(node=node, key=left[0].key or right[0].key, value=None), joined_view(joiner, left[1], right[1])
+    joined = left[0].but(node=node, key=left[0].key or right[0].key, value=None, is_grouped=is_grouped)
+    return joined, joined_view(joiner, left[1], right[1])
 
 
 def tables_by_foreign_key(
@@ -144,7 +147,7 @@ def tables_by_foreign_key(
         writes=[name],
         reads=left_view.stores,
     )
-    return resolved, View.of_store(name)
+    return resolved.keeping_none(), View.of_store(name)
 
 
 def _kind(joiner: Joiner) -> str:
@@ -168,11 +171,13 @@ def window_of(within: Within | None, grace: Duration | None, silence: Duration |
     window = JoinWindow(
         millis(before, "within"),
         millis(after, "within"),
-        millis(grace or 0, "grace"),
+        grace_ms(grace),
         None if silence is None else millis(silence, "close_after_silence"),
+        is_strict=True,
+        is_grace_given=grace is not None,
     )
     if not window.retention:
-        raise TopologyError("with within=0 and no grace, a record expires before its partner can come")
+        raise TopologyError("with within=0 and grace=0, a record expires before its partner can come")
     return window
 
 
@@ -204,4 +209,5 @@ def _table_beside(table: Rows, other: Flow, name: str) -> Rows:
     assert moved.node.source is not None
     moved.node.source = replace(moved.node.source, is_table=True)
     moved.graph.add_table(StoreSpec(name, "key_value", moved.stored_key, moved.stored_value, "a table"), moved.value)
-    return moved.then("to_table", partial(Materialize, store=name), name, writes=[name]), View.of_store(name)
+    copy = moved.then("to_table", partial(Materialize, store=name), name, writes=[name])
+    return copy.keeping_none(), View.of_store(name)

@@ -147,8 +147,8 @@ class Stream(Generic[K, V]):
             on: for a global table, finds its key in a value. The default is the record's key.
             within: for a stream, how far apart two timestamps may be. A pair says how much older, and how much newer,
                 the other stream's record may be.
-            grace: for a stream, how long records may be out of order. For a table with a `history`, how long each
-                record waits for the table's updates.
+            grace: for a stream, how long records may be out of order, by default a minute.
+                For a table with a `history`, how long each record waits for the table's updates.
         """
         return Stream(_join(self._flow, other, Joiner(plain(joiner, "join"), "inner"), on, within, grace, None, name))
 

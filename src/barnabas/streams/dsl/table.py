@@ -188,7 +188,7 @@ def materialized(
     flow.graph.add_table(spec, flow.value, is_whole=is_whole)
     make = partial(MaterializeRecords if is_whole else Materialize, store=store)
     step = store if store not in flow.graph.nodes else f"{store}-table"
-    updates = flow.then("table", make, step, writes=[store])
+    updates = flow.then("table", make, step, writes=[store]).keeping_none()
     updates.node.needs_order = "key" if history is None else "time"
     return Table(updates.but(origin=store), View.of_store(store, is_versioned=history is not None))
 
@@ -210,7 +210,7 @@ def _map(flow: Flow, view: View, function: Function, name: str | None) -> Table[
 
 
 def _group_by(flow: Flow, function: Function, name: str | None) -> grouped.GroupedTable[Any, Any]:
-    pairs = flow.then("regroup", partial(Regroup, function=function), name)
+    pairs = flow.then("regroup", partial(Regroup, function=function, groups_none=flow.graph.groups_none), name)
     pairs.node.retracts, pairs.node.repeated = True, function.call
     pairs = pairs.but(key=None, value=pairs_of(flow.stored_value), is_rekeyed=True)
     return grouped.GroupedTable(pairs if name is None else pairs.repartitioned(name), flow.value)

@@ -17,6 +17,8 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.service.own_topics import is_service_topic
 from barnabas.streams.operations.describe import NoSuchApplication, describe_application
 from barnabas.streams.operations.overview import Overview
+from barnabas.streams.policies import dead_letter_topic
+from barnabas.streams.runtime.logs import known_spans
 from barnabas.streams.status import SUFFIX, status_topic
 
 _AT_ONCE: Final = 8
@@ -59,13 +61,37 @@ async def check_applications(
 
 async def _check(admin: Admin, name: str, quotes: bool) -> list[Finding]:
     try:
-        return list(judge_application(await describe_application(admin, name), quotes=quotes))
+        app = await describe_application(admin, name)
+        return [*judge_application(app, quotes=quotes), *await _about_dead_letters(admin, app)]
     except NoSuchApplication:
         return []  # a topic such as order-status
     except BrokerError as error:
         if error.code == ErrorCode.TOPIC_AUTHORIZATION_FAILED and await _is_not_compacted(admin, status_topic(name)):
             return []
         raise
+
+
+async def _about_dead_letters(admin: Admin, app: Overview) -> list[Finding]:
+    """The topic is asked, because the counts of steps end with their instance."""
+    topic = dead_letter_topic(app.name)
+    if topic not in app.dead_letters:
+        return []
+    partitions = (await admin.cluster.refresh([topic])).topics[topic].partitions
+    spans = await known_spans(admin.cluster, [(topic, number) for number in partitions])
+    if all(start >= end for start, end in spans.values()):
+        return []
+    quoted = shlex.quote(topic)
+    return [
+        Finding(
+            Severity.NOTE,  # as for a queue: scripts wait for the exit status, and one late record must not stop them
+            "application-dead-letters",
+            f"application {app.name}",
+            f"has dead letters in the topic {topic}",
+            "its results lack these records",
+            f"see why with `barnabas dead-letters show {quoted}`; then delete them with "
+            f"`barnabas topic trim {quoted} --to-latest`",
+        )
+    ]
 
 
 async def _is_not_compacted(admin: Admin, topic: str) -> bool:

@@ -130,6 +130,8 @@ class Overview(Struct, frozen=True, kw_only=True):
     stores: list[StoreRow]
     losses: dict[str, str] = {}
     """What steps lose to event time, each with what helps."""
+    dead_letters: list[str] = []
+    """The topics that get the records which steps give up."""
 
 
 def overview_of(name: str, deployment: Deployment, instances: Iterable[InstanceStatus], now: float) -> Overview:
@@ -160,6 +162,7 @@ def overview_of(name: str, deployment: Deployment, instances: Iterable[InstanceS
         steps=steps,
         stores=_stores(description, restores),
         losses={loss.problem: loss.cure.python for loss in losses_of(it.steps for it in live)},
+        dead_letters=list(deployment.dead_letters),
     )
 
 

@@ -111,11 +111,11 @@ class Queries(Generic[K, V]):
 
     def get(self, key: K, at: Time | None) -> _Query[V | None]:
         self._require(has_windows=False)
-        if key is None:
-            raise QueryError("a store has no key None")
+        if key is None and not self._spec.has_none:
+            raise QueryError(f"the store {self._spec.name} has no key None")
         if at is not None and self._spec.kind != "versioned":
             raise QueryError(f"the store {self._spec.name} keeps no history, so it cannot answer at=")
-        question = Question(store=self._spec.name, key=self._bytes(key), latest=_ms(at, FOREVER))
+        question = Question(store=self._spec.name, key=self._key.encode(key), latest=_ms(at, FOREVER))
         return _Query(question, lambda rows: self._value.decode(rows[0].value) if rows else None)
 
     def range(self, low: K | None, high: K | None, limit: int | None, reverse: bool) -> _Query[list[tuple[K, V]]]:

@@ -61,6 +61,7 @@ class Context(msgspec.Struct, frozen=True, kw_only=True):
             copartition_check=self.topics.copartition_check,
             timing=self.program.timing_of(part, self.topics.counts),
             edited=self.topics.edited,
+            without_none=self.topics.without_none,
             scratch=self.stores.scratch,
             now=self.clock(),
         )

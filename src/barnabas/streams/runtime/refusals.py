@@ -57,7 +57,8 @@ def explained(
                 "message.timestamp.after.max.ms or message.timestamp.before.max.ms"
             )
         elif error.code == ErrorCode.INVALID_RECORD and any(keys[row] is None for row in rows):
-            return StreamsError(f"{topic} has refused a record without a key: rekey() or filter it out ({error})")
+            advice = 'rekey() or filter it out. If it is the group None, give that a key, or App on_null="skip"'
+            return StreamsError(f"{topic} has refused a record without a key: {advice} ({error})")
         else:
             continue
         return StreamsError(f"{topic} has refused a record. The one with the key {keys[row]!r:.200} {advice} ({error})")

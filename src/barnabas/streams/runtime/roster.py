@@ -29,10 +29,9 @@ from barnabas.streams.runtime.restorer import Replica
 from barnabas.streams.runtime.settings import OffsetReset
 from barnabas.streams.runtime.waiting import Waiter, log
 from barnabas.streams.state import Store
-from barnabas.streams.state.timed import TimedStore, latest_time
+from barnabas.streams.state.timed import latest_time
 from barnabas.streams.status import Role
 from barnabas.streams.steps.batch import RawColumns
-from barnabas.streams.task.checkpoint import Checkpoint
 from barnabas.streams.topology.topology import SubTopology
 
 _WARMUP_POLL_INTERVAL: Final = 0.5
@@ -71,8 +70,6 @@ class Roster:
         self._parts: Final = {part.name: part for part in context.program.topology.sub_topologies}
         self._nursery: trio.Nursery
         self.jobs: Final[dict[TaskId, Job]] = {}
-        self._rebuilt: Final[dict[TopicPartition, TimedStore[Any, Any]]] = {}
-        """The stores that began empty, with a changelog whose first records were gone."""
 
     @property
     def prepared(self) -> list[Job]:
@@ -100,8 +97,6 @@ class Roster:
             if task not in roles or (roles[task] == "active") != (job.role == "active"):
                 await self._end(job)
             if task not in roles:
-                for replica in job.replicas:
-                    self._rebuilt.pop(replica.topic_partition, None)
                 keys = [(name, job.partition) for name in job.part.stores]
                 await self._context.worker.run(partial(self._context.stores.close, keys))
         for task, role in sorted(roles.items()):
@@ -158,29 +153,10 @@ class Roster:
         for done in (replica.progress for replica in job.replicas):
             if done.position > done.start + 1:  # a commit's marker follows even a store that is up to date
                 log.info("restored %s-%d from offset %d to %d", done.store, job.partition, done.start, done.position)
-        self._check_windows(job)
-        for name in job.part.self_timed_stores:
-            await self._assume_limit(job.stores[name], -1)
         with job.waiting("the global tables"):
             await self._global_tables.caught_up.wait()
         job.is_prepared = True
         self._context.wakeup.set()
-
-    def _check_windows(self, job: Job) -> None:
-        """The broker deletes by the time of writing, and a store by event time, which may have stood still."""
-        for replica in job.replicas:
-            if (
-                store := self._rebuilt.pop(replica.topic_partition, None)
-            ) is not None and not store.has_restored_expired_rows:
-                log.warning(
-                    "%s-%d may have lost open windows to its retention.ms while event time stood still. "
-                    "To get them back, reset the application",
-                    *replica.topic_partition,
-                )
-
-    async def _assume_limit(self, store: Store[Any, Any], time: int) -> None:
-        assert isinstance(store, TimedStore)
-        await self._context.worker.run(partial(store.assume_limit, time))
 
     async def _starts(self, job: Job) -> dict[TopicPartition, OffsetAndMetadata]:
         consumer, partitions = self._context.group.consumer, self._context.topics.layout.inputs(job.id)
@@ -215,11 +191,4 @@ class Roster:
 
         job.stores[name] = store
         start, end = span
-        if start and store.offset is None and spec.retention is not None and isinstance(store, TimedStore):
-            self._rebuilt[tp] = store
-        if store.offset is None and start < end and name in job.part.self_timed_stores:
-            ask = partial(context.group.consumer.committed, context.topics.layout.inputs(job.id))
-            starts = job.starts or await job.insist("the committed offsets", ask)
-            checkpoint = Checkpoint.newest(at.metadata for at in starts.values())
-            await self._assume_limit(store, checkpoint.stream_time if checkpoint.doubt < 0 else -1)
         return Replica(name, tp, store.offset or start, end, apply, is_strict=job.role == "active")

@@ -20,7 +20,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.protocol import Layout, Part
 from barnabas.streams.errors import MisplacedKeys, RecordError, TopologyError
-from barnabas.streams.policies import Policies
+from barnabas.streams.policies import Policies, dead_letter_topic, topics_of
 from barnabas.streams.runtime.checks.continuity import identify, is_replaced, losses, lost_repartition
 from barnabas.streams.runtime.checks.edits import Shapes, holders_of
 from barnabas.streams.runtime.logs import log_spans
@@ -41,6 +41,7 @@ _KEEPS_TIMESTAMPS: Final = {"message.timestamp.type": "CreateTime"}
 _REPARTITION: Final = {"cleanup.policy": "delete", "retention.ms": "-1", "segment.bytes": _SEGMENT_BYTES}
 """The instances delete its records when they have processed them."""
 _STATUS: Final = {"cleanup.policy": "compact", "segment.bytes": str(1 << 20), "delete.retention.ms": "600000"}
+_DEAD_LETTERS: Final = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 _CHECK_INTERVAL: Final = 10.0
 
 
@@ -63,6 +64,18 @@ class Program(msgspec.Struct, frozen=True):
     on_missed: Callable[[RecordError], None] | None = None
     """Told of input that was deleted before it was read."""
 
+    @property
+    def dead_letters(self) -> list[str]:
+        """The dead-letter topics, without its own if no step can have a record for that."""
+        topology, policies = self.topology, self.policies
+        own = dead_letter_topic(topology.application)
+        is_needed = (
+            topology.stores
+            or any(part.dated for part in topology.sub_topologies)
+            or own in (*topics_of(policies.on_undecodable), *topics_of(policies.on_error))
+        )
+        return [topic for topic in policies.topics if is_needed or topic != own]
+
     def timing_of(self, part: SubTopology, counts: Mapping[str, int]) -> Timing:
         """What waits for the watermark in this sub-topology."""
         if (settings := self.settings).max_task_idle is None:
@@ -82,7 +95,10 @@ class Topics(msgspec.Struct, frozen=True):
     first_counts: dict[str, int]
     copartition_check: CopartitionCheck | None
     edited: frozenset[str]
-    """See `Task`."""
+    without_none: frozenset[str]
+    """For both, see `Task`."""
+    warning: str
+    """Why its state may be lost."""
 
 
 async def prepare_topics(cluster: Cluster, program: Program, producer: Producer) -> tuple[Topics, Status]:
@@ -101,18 +117,23 @@ async def prepare_topics(cluster: Cluster, program: Program, producer: Producer)
         guarantee=program.settings.guarantee,
         filters=filters_by_result(topology.nodes) if program.has_users_classes else {},
         keys=keys_by_store(topology.nodes) if program.has_users_classes else {},
+        dead_letters=tuple(program.dead_letters),
     )
     if status.deployment is not None:
         await _check_edit(cluster, program, status.deployment, deployment, filled)
     shapes = Shapes(cluster, producer, topology)
     _refuse(topology, await shapes.objections(status, filled))
-    outputs = [*topology.outputs, *program.policies.topics]
+    outputs = [*topology.outputs, *program.dead_letters]
+    if (own := dead_letter_topic(topology.application)) in program.dead_letters:
+        await _create_dead_letters(cluster, own, program.settings)
     known = (await cluster.refresh(outputs)).topics if topology.outputs else {}
     new = [name for name in topology.outputs if known[name].error == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
     outputs_counts = {name: len((await users_topic(cluster, name, create=True)).partitions) for name in outputs}
     if new:
         await inherit_retention(Admin(cluster), topology.inputs, new)
-    views |= await _ensure(cluster, wanted)
+    expiring = {topology.changelog(name) for name, spec in topology.stores.items() if spec.retention is not None}
+    internal, warning = await _ensure(cluster, wanted, expiring)
+    views |= internal
     edited = _edited(status.deployment, deployment)
     layout = _layout(topology, counts, edited)
     if status.deployment is not None:
@@ -123,12 +144,24 @@ async def prepare_topics(cluster: Cluster, program: Program, producer: Producer)
     ids = {name: identify(view, status.deployment, cluster.rng) for name, view in views.items() if name in counts}
     earliest = counts | last | (status.deployment.first_counts if status.deployment else {})
     first = {name: min(earliest[name], counts[name]) for name in topology.inputs}
-    deployment = msgspec.structs.replace(deployment, topic_ids=ids, first_counts=first, edited=edited)
+    with_none, without_none = _by_group_none(topology, status.deployment)
+    deployment = msgspec.structs.replace(
+        deployment, topic_ids=ids, first_counts=first, edited=edited, with_none=tuple(sorted(with_none))
+    )
     if deployment != status.deployment:
         await producer.send(status_topic(topology.application), msgspec.json.encode(deployment), key=TOPOLOGY_KEY)
     await shapes.start(is_topology_new=deployment != status.deployment)
     steps = steps_before(edited, topology.nodes)
-    return Topics(outputs_counts | counts, ids, layout, shapes, first, copartition_check, steps), status
+    counts = outputs_counts | counts
+    return Topics(counts, ids, layout, shapes, first, copartition_check, steps, without_none, warning), status
+
+
+def _by_group_none(topology: Topology, last: Deployment | None) -> tuple[frozenset[str], frozenset[str]]:
+    """The aggregates of tables that can have the group None, and those that began without it."""
+    stores = {store for node in topology.nodes if node.none_keys for store in node.writes}
+    of_tables = frozenset(name for name in stores if topology.stores[name].holds.endswith(" of a table"))
+    without = of_tables & (last.description.stores.keys() - set(last.with_none) if last else set())
+    return of_tables - without, frozenset(without)
 
 
 def _copartition_check(program: Program, counts: Mapping[str, int], status: Status) -> CopartitionCheck | None:
@@ -258,9 +291,7 @@ def _internal_topics(program: Program, counts: Mapping[str, int]) -> dict[str, N
     topology, settings = program.topology, program.settings
     own = dict.fromkeys(topology.repartitions, _REPARTITION | _KEEPS_TIMESTAMPS)
     for part in topology.sub_topologies:
-        for name, spec in part.stores.items():
-            expiry = None if spec.kind == "versioned" else spec.retention  # a key's latest version stays for ever
-            own[topology.changelog(name)] = changelog_settings(expiry)
+        own |= {topology.changelog(name): changelog_settings() for name in part.stores}
     own[status_topic(topology.application)] = _STATUS
     return {
         name: NewTopic(
@@ -270,8 +301,15 @@ def _internal_topics(program: Program, counts: Mapping[str, int]) -> dict[str, N
     }
 
 
-async def _ensure(cluster: Cluster, wanted: Mapping[str, NewTopic]) -> dict[str, TopicView]:
-    """Other instances may create the same topics at the same time."""
+async def _create_dead_letters(cluster: Cluster, name: str, settings: Settings) -> None:
+    """If it exists, it stays as the user has made it."""
+    topic = NewTopic(name, 1, settings.replication_factor or -1, {**settings.topic_configs, **_DEAD_LETTERS})
+    if await _create(cluster, {name: topic}):
+        await cluster.topic(name)
+
+
+async def _create(cluster: Cluster, wanted: Mapping[str, NewTopic]) -> list[NewTopic]:
+    """Returns those that were missing. Other instances may create the same topics at the same time."""
     admin, known = Admin(cluster), (await cluster.refresh(wanted)).topics
     missing = [topic for name, topic in wanted.items() if known[name].error == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
     for name, outcome in (await admin.create_topics(missing) if missing else {}).items():
@@ -279,6 +317,14 @@ async def _ensure(cluster: Cluster, wanted: Mapping[str, NewTopic]) -> dict[str,
             log.info("created the topic %s", name)
         elif outcome.code != ErrorCode.TOPIC_ALREADY_EXISTS:
             raise outcome
+    return missing
+
+
+async def _ensure(
+    cluster: Cluster, wanted: Mapping[str, NewTopic], expiring: Collection[str]
+) -> tuple[dict[str, TopicView], str]:
+    """Also returns a warning, or "". `expiring` are the changelogs of windows."""
+    missing = await _create(cluster, wanted)
     views = {name: await cluster.topic(name) for name in wanted}
     for name, view in views.items():
         if len(view.partitions) != wanted[name].partitions:
@@ -286,15 +332,16 @@ async def _ensure(cluster: Cluster, wanted: Mapping[str, NewTopic]) -> dict[str,
                 f"the internal topic {name} has {len(view.partitions)} partitions, but needs {wanted[name].partitions}"
                 ": reset the application"
             )
-    await _check_cleanup(admin, [topic for topic in wanted.values() if topic not in missing])
-    return views
+    found = [topic for topic in wanted.values() if topic not in missing]
+    return views, await _check_cleanup(Admin(cluster), found, expiring)
 
 
-async def _check_cleanup(admin: Admin, topics: Collection[NewTopic]) -> None:
+async def _check_cleanup(admin: Admin, topics: Collection[NewTopic], expiring: Collection[str]) -> str:
     """A topic that somebody else has made may delete state, or compact records that were not processed.
 
-    A changelog must keep windows as long as its store does, and tombstones as long as a copy on disk is trusted.
+    A changelog must keep tombstones as long as a copy on disk is trusted. Returns a warning, or "".
     """
+    by_age = []
     described = await admin.describe_configs(TOPIC, [topic.name for topic in topics]) if topics else {}
     for topic in topics:
         configs = described[topic.name]
@@ -302,13 +349,31 @@ async def _check_cleanup(admin: Admin, topics: Collection[NewTopic]) -> None:
             raise configs
         has = {config.name: config.value or "" for config in configs}
         policy, needed = has.get("cleanup.policy", ""), topic.configs["cleanup.policy"]
-        if not set(policy.replace(" ", "").split(",")) <= set(needed.split(",")):
+        if topic.name in expiring and "delete" in policy:
+            by_age.append(topic.name)
+        elif not set(policy.replace(" ", "").split(",")) <= set(needed.split(",")):
             raise TopologyError(f"the internal topic {topic.name} needs cleanup.policy={needed}, but has {policy}")
-        if "compact" not in needed:
-            continue
-        for name in ("retention.ms", "delete.retention.ms") if "delete" in policy else ("delete.retention.ms",):
-            if 0 <= int(has.get(name, -1)) < int(topic.configs.get(name, -1)):
-                await _raise_config(admin, topic.name, name, topic.configs[name])
+        name = "delete.retention.ms"
+        if "compact" in needed and 0 <= int(has.get(name, -1)) < int(topic.configs.get(name, -1)):
+            await _raise_config(admin, topic.name, name, topic.configs[name])
+    return await _only_compact(admin, by_age) if by_age else ""
+
+
+async def _only_compact(admin: Admin, topics: Collection[str]) -> str:
+    """Without the permission the application still runs, because only a pause of its input puts state at risk."""
+    outcomes = await admin.alter_configs(TOPIC, {topic: {"cleanup.policy": "compact"} for topic in topics})
+    refused = {topic: error for topic, error in sorted(outcomes.items()) if error is not None}
+    for topic in sorted(outcomes.keys() - refused.keys()):
+        log.info("set cleanup.policy of %s to compact", topic)
+    if not refused:
+        return ""
+    commands = ", ".join(f"`barnabas topic alter {topic} --set cleanup.policy=compact`" for topic in refused)
+    warning = (
+        "The brokers delete open windows from the changelogs if the input pauses for a day, and the application cannot "
+        f"change that ({refused[min(refused)]}). Run {commands}, and restart it."
+    )
+    log.warning("%s", warning)
+    return warning
 
 
 async def _raise_config(admin: Admin, topic: str, name: str, value: str) -> None:

@@ -60,6 +60,8 @@ class _WindowedSerde(Serde[Windowed[K]]):
         return _WindowedSerde(self._inner._with_inner(change), self._size_ms)
 
     def _encode(self, at: Windowed[K]) -> bytes:
+        if at.key is None:
+            raise ValueError("Java's format for windows cannot hold the key None: group by a value that stands for it")
         times = _END_AND_START.pack(at.end, at.start) if self._size_ms is None else _START.pack(at.start)
         return self._inner.encode(at.key) + times
 

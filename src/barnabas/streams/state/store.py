@@ -7,7 +7,7 @@ The backend gets only committed rows, in one write with the changelog's offset. 
 earlier state, and `restore` needs only the records from `offset` on.
 
 A record of the changelog is a row as it is. Its value begins with the row's timestamp, so the record's own timestamp
-is free to be the time of writing. The broker's retention thus never removes what a replay of old input has just made.
+is free to be the time of writing.
 """
 
 from __future__ import annotations
@@ -37,15 +37,9 @@ STALE_AFTER_MS: Final = 3 * _DAY_MS
 """Local state that nobody has written for this long is discarded: the changelog may have lost tombstones it needs."""
 
 
-def changelog_settings(retention_ms: int | None = None) -> dict[str, str]:
-    """The settings of a changelog topic. Give the retention of a window or session store, and None for other stores.
-
-    Windows expire without tombstones, so the broker must delete them by age. It keeps them a day longer than the store.
-    """
-    settings = {"cleanup.policy": "compact", "delete.retention.ms": str(STALE_AFTER_MS + _DAY_MS)}
-    if retention_ms is None:
-        return settings
-    return settings | {"cleanup.policy": "compact,delete", "retention.ms": str(min(retention_ms + _DAY_MS, 2**63 - 1))}
+def changelog_settings() -> dict[str, str]:
+    """Only tombstones delete rows. The broker's clock goes on while event time stands still, so it cannot."""
+    return {"cleanup.policy": "compact", "delete.retention.ms": str(STALE_AFTER_MS + _DAY_MS)}
 
 
 class Changes(NamedTuple):
@@ -109,7 +103,7 @@ class Store(Generic[K, V]):
         """All `changes` so far are committed. `offset` follows the last of them, or is None if there were none."""
         checkpoint = self._checkpoint(offset, *self._sent)
         if self._cache.uncommitted_bytes or checkpoint != self._backend.checkpoint:
-            self._cache.commit(checkpoint, self._expired(checkpoint))
+            self._cache.commit(checkpoint, self._take_expired())
 
     def aborted(self) -> None:
         """Go back to the last commit."""
@@ -128,7 +122,7 @@ class Store(Generic[K, V]):
         self._restore_time(latest, zip(keys, bounds, strict=False))
         rows = self._restored(latest)
         checkpoint = self._checkpoint(offset, self._time, self._sequence)
-        self._backend.write(rows, checkpoint, self._expired(checkpoint))
+        self._backend.write(rows, checkpoint)
         self.aborted()
 
     def hold(self, size: int) -> None:
@@ -184,6 +178,6 @@ class Store(Generic[K, V]):
         """These rows of the changelog, and those that follow from them."""
         return rows.items()
 
-    def _expired(self, checkpoint: Checkpoint) -> Sequence[Span]:
-        """What the backend can delete when it moves on to this checkpoint."""
+    def _take_expired(self) -> Sequence[Span]:
+        """What the backend can delete, because the changelog has its tombstones."""
         return ()

@@ -7,6 +7,9 @@ The time is a window's start or a session's end. The suffix tells apart the rows
 rows begin with a time, so expiry deletes two spans, once for each segment of time. Until then, reads by key hide what
 is older than the retention. As in Kafka Streams, the retention counts back from the latest time that was written.
 
+Each expired row gets a tombstone in the changelog before the store deletes it. A restore deletes only by those, so
+whoever owns the store next knows which rows the changelog still has.
+
 Behind a repartition topic, windows far before that time may still be open. Such a store is *paced*: its retention
 counts back from no later than a limit that its step sets. The limit is a row, so restores and standbys follow it too.
 """
@@ -20,7 +23,7 @@ from math import ceil
 from typing import Final
 
 from barnabas.streams.serdes import Serde
-from barnabas.streams.state.backend import Backend, Checkpoint
+from barnabas.streams.state.backend import ABSENT, Backend
 from barnabas.streams.state.cache import CacheBudget
 from barnabas.streams.state.ordered import Row, Span
 from barnabas.streams.state.store import K, Store, V, read_stamp, stamp
@@ -35,6 +38,8 @@ BIAS: Final = 1 << 63
 HEAD: Final = struct.Struct(">BQ")
 _MIN_SEGMENT_MS: Final = 60_000
 _FEW_SEGMENTS: Final = 4
+_TOMBSTONES_AT_ONCE: Final = 20_000
+"""Beyond twice the rows that a commit writes. Millions of windows may expire together, and a transaction must end."""
 _LIMIT: Final = HEAD.pack(DATA, EARLIEST - 1 + BIAS)
 """The key of a paced store's limit. No span of time includes it."""
 
@@ -83,8 +88,6 @@ class TimedStore(Store[K, V]):
         self._is_paced: Final = is_paced
         self._furthest = EARLIEST
         """The time of the last restored row, which is after the store's own if that row came from the future."""
-        self._first_restored = FOREVER
-        self._assumed_limit = -1
         super().__init__(name, key, value, backend, budget)
         self.retention_ms: Final = retention_ms
         self._retention: Final = FOREVER if retention_ms is None else min(retention_ms, FOREVER)
@@ -94,7 +97,10 @@ class TimedStore(Store[K, V]):
 
     def aborted(self) -> None:
         super().aborted()
-        self._limit = self._sent_limit = self._committed_limit()
+        self._limit = self._committed_limit()
+        self._unswept = head(DATA, EARLIEST)
+        """All rows before this key have their tombstones."""
+        self._expired: Sequence[Span] = ()
 
     def attach(self, changelog_id: str) -> None:
         super().attach(changelog_id)
@@ -103,16 +109,6 @@ class TimedStore(Store[K, V]):
 
     def is_beyond(self, latest: int) -> bool:
         return self.retention_ms is not None and (self._time > latest or (self._is_paced and self._limit > latest))
-
-    @property
-    def has_restored_expired_rows(self) -> bool:
-        """If so, what the changelog had before them was expired too, as far as it was written in order."""
-        return self._first_restored < self._horizon
-
-    def assume_limit(self, time: int) -> None:
-        """For a restore, until it reads the limit. Compaction leaves that row last, and release 0.4 wrote none."""
-        self._assumed_limit = time
-        self.aborted()
 
     def expire_up_to(self, time: int) -> None:
         """Raise the limit of a paced store."""
@@ -136,7 +132,7 @@ class TimedStore(Store[K, V]):
         if not self._is_paced:
             return FOREVER
         row = self._backend.get(_LIMIT)
-        return read_stamp(row)[0] if row else self._assumed_limit
+        return read_stamp(row)[0] if row else -1
 
     def _write(self, time: int, key: bytes, suffix: bytes, row: bytes) -> None:
         if time > self._time:
@@ -192,8 +188,23 @@ class TimedStore(Store[K, V]):
         return f"{self.kind} {self._suffix_size} {self._segment_ms if self._indexed else 'unindexed'}"
 
     def _logged(self, rows: dict[bytes, bytes]) -> dict[bytes, bytes]:
-        self._sent_limit = self._limit
-        return {key: row for key, row in rows.items() if key[0] == DATA} if self._indexed else rows
+        logged = {key: row for key, row in rows.items() if key[0] == DATA} if self._indexed else rows
+        expired = self._sweep(_TOMBSTONES_AT_ONCE + 2 * len(logged))
+        return logged | dict.fromkeys(expired, ABSENT) if expired else logged
+
+    def _sweep(self, most: int) -> list[bytes]:
+        """The keys of the next rows in segments that have expired."""
+        segment = self._horizon // self._segment_ms
+        first_kept = segment * self._segment_ms
+        if self.retention_ms is None or first_kept <= EARLIEST or (end := head(DATA, first_kept)) <= self._unswept:
+            return []
+        keys = [key for key, _ in islice(self._cache.scan(Span(self._unswept, end)), most)]
+        if len(keys) == most:
+            self._unswept = keys[-1] + b"\0"
+        else:
+            self._unswept = end
+            self._expired = time_span(DATA, EARLIEST, first_kept - 1), time_span(INDEX, EARLIEST, segment - 1)
+        return keys
 
     def _restore_time(self, rows: dict[bytes, bytes], bounds: Iterable[tuple[bytes | None, int]]) -> None:
         latest = dict(bounds)
@@ -204,20 +215,11 @@ class TimedStore(Store[K, V]):
         self._furthest = max(self._furthest, time_of(max(rows, default=_LIMIT)))
 
     def _restored(self, rows: dict[bytes, bytes]) -> Iterable[Row]:
-        limit = rows.pop(_LIMIT, None)
-        if limit and self._is_paced:
-            self._limit = self._sent_limit = read_stamp(limit)[0]
-        if rows:
-            self._first_restored = min(self._first_restored, time_of(min(rows)))
-        oldest = head(DATA, self._horizon)
-        kept = [(key, row) for key, row in rows.items() if key >= oldest or not row]
-        if self._indexed:
-            kept += [(self._index_key(key), row and PRESENT) for key, row in kept]
-        return [*kept, (_LIMIT, limit)] if limit else kept
+        """Expired rows too: they still need their tombstones."""
+        if not self._indexed:
+            return rows.items()
+        return [*rows.items(), *((self._index_key(key), row and PRESENT) for key, row in rows.items() if key != _LIMIT)]
 
-    def _expired(self, checkpoint: Checkpoint) -> Sequence[Span]:
-        times = min(self._backend.checkpoint.time, self._committed_limit()), min(checkpoint.time, self._sent_limit)
-        before, now = ((time - self._retention) // self._segment_ms for time in times)
-        if now == before or self.retention_ms is None:
-            return ()
-        return time_span(DATA, EARLIEST, now * self._segment_ms - 1), time_span(INDEX, EARLIEST, now - 1)
+    def _take_expired(self) -> Sequence[Span]:
+        expired, self._expired = self._expired, ()
+        return expired

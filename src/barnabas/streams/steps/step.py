@@ -74,6 +74,16 @@ class Context(Protocol):
         """Whether other code may have passed a row that an update calls absent, so that each deletion must go on."""
         ...
 
+    @property
+    def keeps_none(self) -> bool:
+        """Whether None is a key like any other for this step."""
+        ...
+
+    @property
+    def skips_late(self) -> bool:
+        """Whether a late record leaves no trace but a count."""
+        ...
+
     def past(self, store: str) -> Past | None:
         """The earlier rows of a table, if the task keeps them."""
         ...
@@ -151,6 +161,10 @@ class Context(Protocol):
         """Like `failed`, for a record that lacks a key or a value."""
         ...
 
+    def keyless(self, batch: Batch, row: int) -> None:
+        """Like `null`, where that loses data: the record would have had a place in a store."""
+        ...
+
 
 class Step(ABC):
     """An operator in one task. Never call `forward` inside a `try`: later steps report their own errors."""
@@ -218,6 +232,15 @@ class Step(ABC):
             self.context.failed(batch, row, error)
         rows = [row for row in range(len(batch)) if row not in errors]
         return batch.take(rows), [results[row] for row in rows]
+
+    def with_keys(self, batch: Batch) -> Batch:
+        """The records whose keys the step can keep. The others are reported."""
+        if self.context.keeps_none or NoneType not in set(map(type, batch.keys)):
+            return batch
+        for row, key in enumerate(batch.keys):
+            if key is None:
+                self.context.keyless(batch, row)
+        return batch.where([key is not None for key in batch.keys])
 
     def without_nulls(self, batch: Batch, column: list[Any], why: str) -> Batch:
         """The records whose item in `column` is not None. The others are reported."""

@@ -24,6 +24,8 @@ Outcomes = tuple[list[Any], dict[int, Exception]]
 """What `each` returns."""
 NO_KEY: Final = "the record has no key"
 NO_VALUE: Final = "the record has no value"
+_NONE: Final = object()
+"""The group None, where None itself means that there is no row."""
 
 
 class Lookup(Protocol):
@@ -61,6 +63,15 @@ class View(msgspec.Struct, frozen=True):
                 return None  # the row's update has reported the error
 
         return rows if self.is_stored else look_up
+
+    def without_none(self) -> View:
+        """For a table that has no row for None, and whose keys' format may not take it."""
+
+        def open_view(context: Context) -> Lookup:
+            rows = self.open(context)
+            return lambda key, *at: None if key is None else rows(key, *at)
+
+        return msgspec.structs.replace(self, open=open_view)
 
     def through(self, function: Function) -> View:
         """The view of the table that `MapTable` makes of this one."""
@@ -102,7 +113,7 @@ class Materialize(Step):
         self._newest = self._began = context.stream_time
 
     def process(self, batch: Batch) -> None:
-        batch = self.without_nulls(batch, batch.keys, NO_KEY)
+        batch = self.with_keys(batch)
         store, updates = self._store, Results(batch, is_table=True)
         kept = self._to_keep(batch)
         newest_wins = self.context.newest_wins
@@ -218,17 +229,20 @@ class Regroup(_BothValues):
     An update within one group is one record, so that no result ever shows the row as missing.
     """
 
+    def __init__(self, context: Context, function: Function, *, groups_none: bool = False) -> None:
+        super().__init__(context, function.then(lambda key: _NONE if key is None else key) if groups_none else function)
+
     def process(self, batch: Batch) -> None:
         batch, groups = self.results(batch.where([old is not OUT_OF_ORDER for old in batch.olds or ()]))
         records = Results(batch)
         for (row, _, new, timestamp), old, (joins, leaves) in zip(batch.rows(), batch.olds or (), groups, strict=True):
             if joins is not None and joins == leaves:
-                records.add(row, joins, (new, old), timestamp)
+                records.add(row, None if joins is _NONE else joins, (new, old), timestamp)
                 continue
             if leaves is not None:
-                records.add(row, leaves, (None, old), timestamp)
+                records.add(row, None if leaves is _NONE else leaves, (None, old), timestamp)
             if joins is not None:
-                records.add(row, joins, (new, None), timestamp)
+                records.add(row, None if joins is _NONE else joins, (new, None), timestamp)
             elif new is not None:
                 self.context.null(batch, row, "the row belongs to no group: the function returned None")
         self.forward(records.batch())

@@ -12,6 +12,7 @@ from barnabas.client.dead_letters.headers import Stage, failure_headers
 from barnabas.client.positions import ConsumerRecord
 from barnabas.streams.errors import (
     FutureRecord,
+    KeylessRecord,
     LateRecord,
     NullRecord,
     RecordError,
@@ -19,11 +20,12 @@ from barnabas.streams.errors import (
     StepFailed,
     UndecodableInput,
 )
-from barnabas.streams.policies import DeadLetterTopic, Policies, Reported
+from barnabas.streams.policies import DeadLetterTopic, Decided, Policies, Reported, dead_letter_topic
 from barnabas.streams.state import StateError
 from barnabas.streams.steps.batch import Batch
 from barnabas.streams.steps.past import Past
 from barnabas.streams.steps.step import Forward
+from barnabas.streams.steps.tables import NO_KEY
 from barnabas.streams.task.checkpoint import Checkpoint
 from barnabas.streams.task.inputs import Inputs, TooFarAhead
 from barnabas.streams.task.ready import Call, Counters, Output, Ready
@@ -55,6 +57,7 @@ class Shared:
         self.checkpoint: Final = checkpoint
         self.timing = Timing()
         self.edited = frozenset[str]()
+        self.refusals_of_none: Mapping[str, str] = {}
         self.pasts: Mapping[str, Past] = {}
         self.now = 0.0
         self.ready = Ready()
@@ -109,6 +112,9 @@ class StepContext:
         self.has_two_clocks: Final = name in shared.timing.two_clocks
         self.finds_latest: Final = name in shared.timing.finding_latest
         self.quiet_after: Final = shared.timing.quiet_after
+        self.skips_late: Final = shared.policies.on_late == "skip"
+        self._why_not_none: Final = shared.refusals_of_none.get(name, NO_KEY)
+        self.keeps_none: Final = not self._why_not_none
         self.counters: Final = Counters()
 
     @property
@@ -177,7 +183,7 @@ class StepContext:
             self.failed(batch, row, error)
 
     def tolerates(self, error: Exception) -> bool:
-        return not isinstance(error, StateError) and self._shared.policies.on_error != "stop"
+        return not isinstance(error, StateError) and not self._shared.policies.stops_at_errors
 
     def late(self, batch: Batch, row: int, why: str) -> None:
         self.counters.late += 1
@@ -186,6 +192,10 @@ class StepContext:
     def null(self, batch: Batch, row: int, why: str) -> None:
         self.counters.null += 1
         self._give_up(NullRecord, why, batch, row)
+
+    def keyless(self, batch: Batch, row: int) -> None:
+        self.counters.null += 1
+        self._give_up(KeylessRecord, self._why_not_none, batch, row)
 
     def _give_up(
         self,
@@ -203,14 +213,18 @@ class StepContext:
         error = kind(why, self.name, topic, self.partition, offset)
         error.__cause__ = cause
         policy = shared.policies.of(error)
+        is_logged = isinstance(policy, Decided)
+        if isinstance(policy, Decided):
+            policy = policy.function(error, record)
         if policy == "stop":
             raise error
         if isinstance(policy, Reported):
             policy.function(error, record)
             return
         if isinstance(policy, DeadLetterTopic):
-            self._write_dead_letter(policy.topic, record or self._stand_in(batch, row), cause or error, stage)
-        if (self.name, kind) not in shared.warned:
+            its_topic = policy.topic or dead_letter_topic(shared.application)
+            self._write_dead_letter(its_topic, record or self._stand_in(batch, row), cause or error, stage)
+        if not is_logged and (self.name, kind) not in shared.warned:
             shared.warned.add((self.name, kind))
             shared.ready.warnings.append(error)
 

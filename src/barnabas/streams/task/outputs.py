@@ -8,6 +8,7 @@ from itertools import chain, repeat
 from types import NoneType
 from typing import Any, Final
 
+from barnabas.client.partitioner import partition_for_key
 from barnabas.schemas.change_headers import CHANGE_HEADERS, SEAL, without_change_headers
 from barnabas.streams.errors import SchemaNotLookedUp
 from barnabas.streams.serdes import BYTES, JSON, LONG, PYTHON, PYTHON_KEY, TEXT, TEXT_OR_JSON, Serde
@@ -54,12 +55,14 @@ class Write(Step):
                 self.context.failed(batch, row, errors[row])
             good = [row for row in range(len(batch)) if row not in errors]
             batch, encoded = batch.take(good), encoded.take(good)
-        if sink.partition is None:
+        choose, seen = sink.partition, encoded if sink.partitions_bytes else batch
+        if choose is None and sink.gathers_none and self._partitions > 1 and None in keys:
+            choose, seen = _with_none_first, encoded
+        if choose is None:
             self._send_to(None, encoded)
             return
         rows: defaultdict[int, list[int]] = defaultdict(list)
-        seen = encoded if sink.partitions_bytes else batch
-        for row, partition in enumerate(map(sink.partition, seen.keys, seen.values, repeat(self._partitions))):
+        for row, partition in enumerate(map(choose, seen.keys, seen.values, repeat(self._partitions))):
             rows[partition].append(row)
         for partition, its_rows in rows.items():
             self._send_to(partition, encoded.take(its_rows) if len(rows) > 1 else encoded)
@@ -104,6 +107,10 @@ class Route(Step):
                 sink = self._sinks[topic] = self._routing.sink(topic)
                 self._writers[topic] = Write(self.context, sink, 0, self._send)
             self._writers[topic].process(batch.take(its_rows))
+
+
+def _with_none_first(key: bytes | None, value: object, count: int) -> int:
+    return 0 if key is None else partition_for_key(key, count)
 
 
 def _sealed(records: Batch | RawColumns) -> Iterator[object]:

@@ -17,11 +17,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from itertools import accumulate
+from itertools import accumulate, compress
 from typing import Any, Final
 
 from msgspec.structs import replace
 
+from barnabas.client.columns import Columns
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.streams.errors import SchemaNotLookedUp, StepFailed
 from barnabas.streams.policies import Policies
@@ -30,6 +31,7 @@ from barnabas.streams.state.timed import latest_time, present_time
 from barnabas.streams.steps.batch import Batch, RawColumns
 from barnabas.streams.steps.joins.lookup import Delay
 from barnabas.streams.steps.step import Forward, Step
+from barnabas.streams.steps.tables import NO_KEY
 from barnabas.streams.task.checkpoint import Checkpoint
 from barnabas.streams.task.context import Shared, StepContext
 from barnabas.streams.task.copartition_check import CopartitionCheck
@@ -56,6 +58,7 @@ class Task:
         copartition_check: checks where the keys of its inputs are.
         timing: what waits until the shell offers the `governor` a watermark. By default, nothing does.
         edited: the names of the steps for which `Context.is_edited` holds.
+        without_none: the stores that cannot have the key None. See `Deployment.with_none`.
         scratch: gives an empty backend for the waiting records of an input topic and partition.
     """
 
@@ -74,6 +77,7 @@ class Task:
         copartition_check: CopartitionCheck | None = None,
         timing: Timing | None = None,
         edited: frozenset[str] = frozenset(),
+        without_none: frozenset[str] = frozenset(),
         scratch: Callable[[str, int], Backend] = lambda *_: MemoryBackend(),
         now: float,
     ) -> None:
@@ -95,6 +99,7 @@ class Task:
         self._set_clock(now)
         self._memory: Final = Memory(self.timing, stores)
         self._shared.timing, self._shared.pasts, self._shared.edited = self.timing, self._memory.pasts, edited
+        self._shared.refusals_of_none = _refusals_of_none(plan, partition_counts, without_none)
         self._sources: Final[dict[str, tuple[StepContext, Forward]]] = {}
         self._steps: Final[list[Step]] = []
         self._followers: Final[list[Step]] = []
@@ -133,7 +138,12 @@ class Task:
         """Queue input records. Raises MisplacedKeys."""
         if self._copartition_check is not None:
             self._copartition_check.see(columns)
-        self._inputs.by_topic[columns.topic].add(columns)
+        one, skipped = self._inputs.by_topic[columns.topic], self._shared.policies.skipped
+        if skipped and columns.offsets:
+            one.add(_without(columns, skipped))
+            one.read_to(columns.offsets[-1] + 1)
+        else:
+            one.add(columns)
 
     def buffered(self, topic: str) -> int:
         """How many records of this input wait."""
@@ -307,7 +317,7 @@ class Task:
 
     def _make(self, node: Node, context: StepContext, partition_counts: Mapping[str, int]) -> Step:
         if node.sink is not None:
-            partitions = partition_counts[node.sink.topic] if node.sink.partition else 0
+            partitions = partition_counts[node.sink.topic] if node.sink.partition or node.sink.gathers_none else 0
             send = self._publish if node.sink.topic in self.timing.published else self._shared.send
             if node.sink.topic in self.timing.steadied:
                 send = partial(self._steady, f"{node.parents[0].name}/time", send)
@@ -341,6 +351,28 @@ def _input(source: Source, at: OffsetAndMetadata | None, timing: Timing, scratch
         one = SortedInput(source, position, stairs, scratch, is_replacing=source.topic in timing.replacing)
     one.time = checkpoint.input_time
     return one
+
+
+def _without(raw: RawColumns, skipped: frozenset[tuple[str, int, int]]) -> RawColumns:
+    offsets = {offset for topic, partition, offset in skipped if (topic, partition) == (raw.topic, raw.partition)}
+    if offsets.isdisjoint(raw.offsets):
+        return raw
+    kept = [offset not in offsets for offset in raw.offsets]
+    columns: list[list[Any]] = [raw.offsets, raw.timestamps, raw.keys, raw.values, raw.headers]
+    return Columns(raw.topic, raw.partition, *(list(compress(column, kept)) for column in columns))
+
+
+def _refusals_of_none(plan: SubTopology, counts: Mapping[str, int], without_none: frozenset[str]) -> dict[str, str]:
+    """For each step to which None is a key: "", or why it cannot be one here."""
+
+    def refusal(node: Node) -> str:
+        if node.none_keys == "spread" and plan.task_count(counts) > 1:
+            return f"{NO_KEY}, and each partition has some of those. To make them one group, use group_by()"
+        if not without_none.isdisjoint(node.writes):
+            return "the store began without the group None, so it lacks earlier rows. To add it, reset the application"
+        return ""
+
+    return {node.name: refusal(node) for node in plan.nodes if node.none_keys}
 
 
 class _PassOn(Step):

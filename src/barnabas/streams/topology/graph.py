@@ -34,8 +34,10 @@ def check_name(name: object, what: str) -> str:
 class Graph:
     """Nodes in the order in which they were added, so parents come before their children."""
 
-    def __init__(self, application: str, migrations: Migrations | None = None) -> None:
+    def __init__(self, application: str, migrations: Migrations | None = None, *, groups_none: bool = False) -> None:
         self.application: Final = check_name(application, "the application's name")
+        self.groups_none: Final = groups_none
+        """Whether the key None is a group. Otherwise a policy takes its records."""
         self.nodes: Final[dict[str, Node]] = {}
         self.stores: Final[dict[str, StoreSpec]] = {}
         self.ledger: Final = Ledger(migrations or {})
@@ -106,6 +108,20 @@ class Graph:
             raise TopologyError(f"two topics would have the name {topic}: give one of the steps another with name=")
         self.repartitions[topic] = partitions
         return topic
+
+    def gather_none(self, node: Node) -> None:
+        """The node keeps state for the key None, so the repartition topics before it must not spread that key."""
+        topics, waiting, seen = set[str](), [node], {node}
+        while waiting:
+            before = waiting.pop()
+            topics.update([before.source.topic] if before.source else [])
+            waiting += set(before.parents) - seen
+            seen.update(before.parents)
+        node.none_keys = "gathered" if topics <= self.repartitions.keys() else "spread"
+        self.stores.update({name: replace(self.stores[name], has_none=True) for name in node.writes})
+        for writer in self.nodes.values():
+            if writer.sink and writer.sink.topic in topics & self.repartitions.keys():
+                writer.sink = replace(writer.sink, gathers_none=True)
 
     def _in_ledger(self, end: End) -> End:
         if end.topic not in self.repartitions:

@@ -32,6 +32,8 @@ class StoreSpec(msgspec.Struct, frozen=True):
     """None leaves it to the application's option."""
     is_paced: bool = False
     """Whether its step says when entries may expire. The topology sets this."""
+    has_none: bool = False
+    """Whether None can be a key."""
 
     def open(self, backend: Backend | None = None, budget: CacheBudget | None = None) -> Store[Any, Any]:
         """One partition of the store. Without a backend it lives in memory."""
@@ -103,6 +105,8 @@ class Sink(msgspec.Struct, frozen=True):
     """Whether it is a table in which a stream of another application looks up the row of its time."""
     is_rekeyed: bool = False
     """Whether several of its tasks may write one key."""
+    gathers_none: bool = False
+    """Whether all records without a key go to the first partition. A producer would spread them."""
 
 
 class Routing(msgspec.Struct, frozen=True):
@@ -152,6 +156,8 @@ class Node(msgspec.Struct, eq=False):
     """The user's function, if it also runs on the value that a table's update replaces."""
     keying: Callable[..., object] | None = None
     """The user's function, if it gives a stream's records new keys."""
+    none_keys: Literal["", "gathered", "spread"] = ""
+    """If None is a key to its step: whether such records are in one partition, or wherever producers put them."""
 
     @property
     def stores(self) -> tuple[str, ...]:

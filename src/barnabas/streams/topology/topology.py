@@ -41,15 +41,6 @@ class SubTopology(msgspec.Struct, frozen=True, eq=False):
     dated: frozenset[str]
     """The inputs in which a timestamp from the future makes a record bad."""
 
-    @property
-    def self_timed_stores(self) -> set[str]:
-        """Those whose windows close by their own timestamps, unless the task is in doubt."""
-        timing = self.timing
-        nodes = [
-            it for it in self.nodes if it.has_windows and it not in timing.paced and it.name not in timing.two_clocks
-        ]
-        return {store for node in nodes for store in node.writes if self.stores[store].is_paced}
-
     def task_count(self, partitions: Mapping[str, int]) -> int:
         """The number of its tasks, which is also that of its changelogs' partitions."""
         return max(partitions[topic] for topic in self.sources)

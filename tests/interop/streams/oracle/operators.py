@@ -14,7 +14,7 @@ JOINS = {"inner": "join", "left": "left_join", "outer": "outer_join"}
 
 
 def application(case):
-    app, built = App("oracle"), {}
+    app, built = App("oracle", on_late="skip", on_null="skip"), {}
     for op in case["operators"]:
         built[op["name"]] = _build(app, op, *(built[name] for name in op["inputs"]))
     return app

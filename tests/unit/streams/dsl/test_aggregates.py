@@ -110,7 +110,12 @@ def test_a_window_closes_exactly_when_its_grace_has_passed():
 
 
 def test_a_record_counts_in_each_open_hopping_window():
-    assert in_windows(hopping(0.01, every=0.005), [2, 12, 7]) == [(0, 10, 1), (5, 15, 1), (10, 20, 1), (5, 15, 2)]
+    assert in_windows(hopping(0.01, every=0.005, grace=0), [2, 12, 7]) == [
+        (0, 10, 1),
+        (5, 15, 1),
+        (10, 20, 1),
+        (5, 15, 2),
+    ]
 
 
 def test_a_record_between_two_sessions_unites_them():
@@ -121,7 +126,7 @@ def test_a_record_between_two_sessions_unites_them():
         (20, 20, None),
         (10, 20, 3),
     ]
-    assert in_windows(session(0.005), [10, 15, 20, 26], lambda table: table.final()) == [(10, 20, 3)]
+    assert in_windows(session(0.005, grace=0), [10, 15, 20, 26], lambda table: table.final()) == [(10, 20, 3)]
 
 
 @pytest.mark.parametrize("windows", [tumbling(0.005), hopping(0.01, 0.005), sliding(0.005), session(0.002)], ids=str)
@@ -164,7 +169,9 @@ def test_sliding_windows_count_what_their_definition_says(seed):
 
 
 @pytest.mark.parametrize(
-    ("windows", "closes_after"), [(tumbling(60, grace=5), 55), (sliding(20), 10.001), (session(30), 30.001)], ids=str
+    ("windows", "closes_after"),
+    [(tumbling(60, grace=5), 55), (sliding(20, grace=0), 10.001), (session(30, grace=0), 30.001)],
+    ids=str,
 )
 def test_the_clock_closes_the_windows_of_a_silent_input(windows, closes_after):
     app = App("app")

@@ -1,6 +1,7 @@
 """Records that a step cannot process: none is dropped silently, and none harms its neighbours in the batch."""
 
 from collections import Counter
+from dataclasses import replace
 from decimal import Decimal
 
 import pytest
@@ -9,14 +10,15 @@ from barnabas.client.dead_letters.headers import read_failure
 from barnabas.streams import (
     App,
     DeadLetterTopic,
+    KeylessRecord,
     LateRecord,
-    NullRecord,
     StepFailed,
     TopologyError,
     UndecodableInput,
     hopping,
     tumbling,
 )
+from barnabas.streams.policies import Decided
 from barnabas.streams.state import StateError
 from tests.unit.streams.dsl.harness import Harness
 
@@ -25,7 +27,7 @@ TROUBLES = {
     "no time": ("on_undecodable", ("k", b"1", -1), UndecodableInput, "in", "undecodable"),
     "error": ("on_error", ("k", b"0", 5000), StepFailed, "invert", "failed"),
     "late": ("on_late", ("k", b"1", 0), LateRecord, "total", "late"),
-    "no key": ("on_null", (None, b"1", 5000), NullRecord, "total", "null"),
+    "no key": ("on_null", (None, b"1", 5000), KeylessRecord, "total", "null"),
 }
 each_trouble = pytest.mark.parametrize(("option", "bad", "kind", "step", "counter"), TROUBLES.values(), ids=TROUBLES)
 
@@ -33,7 +35,7 @@ each_trouble = pytest.mark.parametrize(("option", "bad", "kind", "step", "counte
 def fed(bad, **options):
     app = App("app", **options)
     inverted = app.stream("in", value=int).map(lambda v: 4 // v, name="invert")
-    inverted.group_by_key().window(tumbling(1)).sum(int, name="total").to("out")
+    inverted.group_by_key().window(tumbling(1, grace=0)).sum(int, name="total").to("out")
     h = Harness(app)
     h.add("in", [("k", 1, 5000), bad, ("k", 2, 5000), bad])
     return h
@@ -68,11 +70,31 @@ def test_a_dead_letter_is_the_input_as_it_was(option, bad, kind, step, counter):
     assert dict(headers)["__connect.errors.class.name"] == step.encode()
 
 
-def test_by_default_errors_stop_and_the_rest_is_counted():
+def test_a_function_can_choose_the_policy_of_each_record():
+    def choose(error, record):
+        return DeadLetterTopic() if record.offset == 1 else "stop"
+
+    h = fed(TROUBLES["error"][1], on_error=Decided(choose, ("app-dead-letters",), stops=True))
+    h.process(most=3)
+    assert (h.values("app-dead-letters"), h.warnings) == ([b"0"], [])
+    with pytest.raises(StepFailed, match="offset 3"):
+        h.process()
+
+
+def test_a_record_that_is_to_be_skipped_is_not_read_and_moves_no_time():
+    h = fed(("k", b"{", 9000))
+    h.app.policies = replace(h.app.policies, skipped=frozenset({("in", 0, 5), ("in", 0, 6), ("in", 1, 4)}))
+    h.restart()
+    h.feed("in", [("k", 1, 5000), ("k", b"1", 9000), ("k", b"{", 9000)])
+    h.commit()
+    assert (h.values("out"), h.task.stream_time, h.committed["in"].offset) == ([b"4"], 5000, 7)
+
+
+def test_by_default_errors_stop_and_the_rest_is_kept():
     for _, bad, kind, _, _ in TROUBLES.values():
-        if kind in (LateRecord, NullRecord):
+        if kind in (LateRecord, KeylessRecord):
             h = fed(bad)
-            assert (h.process(), len(h.warnings)) == (4, 1)
+            assert (h.process(), len(h.values("out") + h.values("app-dead-letters"))) == (4, 4)
         else:
             with pytest.raises(kind):
                 fed(bad).process()
@@ -104,13 +126,13 @@ def test_a_record_that_fails_in_its_second_window_leaves_no_trace_in_the_first()
         return items
 
     app = App("app", on_error="skip")
-    app.stream("in").group_by_key().window(hopping(2, every=1)).aggregate(list, add).to("out")
+    app.stream("in").group_by_key().window(hopping(2, every=1, grace=0)).aggregate(list, add).to("out")
     h = Harness(app)
     h.feed("in", [("k", "a", 0), ("k", "bad", 1000), ("k", "b", 1000)])
     assert h.values("out") == [b'["a"]', b'["a","b"]', b'["b"]']
 
 
-@pytest.mark.parametrize("windows", [None, tumbling(1), hopping(2, every=1)], ids=str)
+@pytest.mark.parametrize("windows", [None, tumbling(1, grace=0), hopping(2, every=1, grace=0)], ids=str)
 def test_a_sum_survives_amounts_that_it_cannot_add(windows):
     amounts = [1.5, None, "2", Decimal(1), 2]
     app = App("app", on_error="skip")
@@ -140,7 +162,7 @@ def test_a_result_that_cannot_be_encoded_is_an_error_of_its_record():
 
 def test_a_final_result_that_fails_does_not_blame_the_record_that_closed_its_window():
     app = App("app", on_error=DeadLetterTopic("dead"))
-    app.stream("in").group_by_key().window(tumbling(1)).count().final().map(lambda count: count / 0)
+    app.stream("in").group_by_key().window(tumbling(1, grace=0)).count().final().map(lambda count: count / 0)
     with app.test() as t:
         t.send("in", "first", key="k", timestamp=0)
         t.send("in", "innocent", key="k", timestamp=1000)

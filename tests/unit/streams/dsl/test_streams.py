@@ -124,7 +124,7 @@ def test_the_driver_names_what_exists():
     with app.test() as t:
         for mistake, hint in [
             (lambda: t.send("x", 1), "only in"),
-            (lambda: t.read("x"), "only out"),
+            (lambda: t.read("x"), "only app-dead-letters, out"),
             (lambda: t.store("x"), "only in-count"),
             (lambda: t.counts("x"), "only in, in-count, to-out"),
         ]:

@@ -64,7 +64,7 @@ def test_the_position_passes_markers_only_after_the_records_before_them():
 
 def test_the_results_of_all_of_a_keys_windows_go_to_its_partition():
     app = App("app")
-    app.stream("in").group_by_key().window(tumbling(1)).count().to("out")
+    app.stream("in").group_by_key().window(tumbling(1, grace=0)).count().to("out")
     h = Harness(app, partitions=12)
     h.feed("in", [("ada", 1, second * 1000) for second in range(20)])
     assert {record[-1] for record in h.written["out"]} == {partition_for_key(b"ada", 12)}
@@ -87,7 +87,9 @@ def everything(windows, how, budget=None):
 
 @pytest.mark.parametrize("cache_bytes", [1000, 1_000_000])
 @pytest.mark.parametrize(
-    "windows", [tumbling(0.01, grace=0.004), hopping(0.01, 0.003), sliding(0.006, grace=0.003), session(0.004)], ids=str
+    "windows",
+    [tumbling(0.01, grace=0.004), hopping(0.01, 0.003, grace=0), sliding(0.006, grace=0.003), session(0.004, grace=0)],
+    ids=str,
 )
 def test_batches_restarts_and_held_totals_change_no_result(windows, cache_bytes):
     chance = random.Random(cache_bytes)
@@ -115,7 +117,7 @@ def test_batches_restarts_and_held_totals_change_no_result(windows, cache_bytes)
 
 def test_totals_that_were_forgotten_come_back_from_the_store():
     app = App("app")
-    app.stream("in").group_by_key().window(tumbling(1)).count().final().to("out")
+    app.stream("in").group_by_key().window(tumbling(1, grace=0)).count().final().to("out")
     budget = CacheBudget(1000)
     h = Harness(app, budget=budget)
     for _ in range(3):

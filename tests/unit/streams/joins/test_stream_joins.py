@@ -101,7 +101,7 @@ def test_an_outer_join_reports_each_side_when_its_window_has_closed_also_after_a
 
 
 def test_the_clock_closes_windows_only_after_the_silence_and_only_once():
-    with two_streams("left_join", within=10, close_after_silence=5).test() as t:
+    with two_streams("left_join", within=10, grace=0, close_after_silence=5).test() as t:
         t.send("left", "l", key="a")
         t.advance(9)
         assert t.read("out") == []
@@ -112,7 +112,7 @@ def test_the_clock_closes_windows_only_after_the_silence_and_only_once():
 
 
 def test_a_late_record_without_a_result_falls_under_the_policy():
-    with two_streams("join", policies={"on_late": "stop"}, within=0.01).test() as t:
+    with two_streams("join", policies={"on_late": "stop"}, within=0.01, grace=0).test() as t:
         t.send("left", "l", key="a", timestamp=100)
         t.send("right", "in time", key="b", timestamp=90)
         with pytest.raises(LateRecord, match="step join, topic right, partition 0, offset 1"):
@@ -121,7 +121,7 @@ def test_a_late_record_without_a_result_falls_under_the_policy():
 
 def test_a_record_that_fails_is_not_stored_and_does_not_count_as_a_partner():
     app = two_streams(
-        "left_join", lambda left, right: [left, right and 1 / float(right)], {"on_error": "skip"}, within=1
+        "left_join", lambda left, right: [left, right and 1 / float(right)], {"on_error": "skip"}, within=1, grace=0
     )
     with app.test() as t:
         t.send("left", "first", key="a", timestamp=0)
@@ -152,11 +152,11 @@ def test_an_error_in_a_joiner_names_its_record():
     ("mistake", "message"),
     [
         (lambda app, s: s.join(app.stream("o"), pair), "needs within="),
-        (lambda app, s: s.join(app.stream("o"), pair, within=0), "expires before its partner"),
-        (lambda app, s: s.join(app.stream("o"), pair, within=-1), "within must be from"),
-        (lambda app, s: s.join(app.stream("o"), pair, within=(1, 2, 3)), "one duration, or two"),
-        (lambda app, s: s.join(app.table("o"), pair, within=1), "need two streams"),
-        (lambda app, s: s.outer_join(app.table("o"), pair, within=None), "need two streams"),
+        (lambda app, s: s.join(app.stream("o"), pair, within=0, grace=0), "expires before its partner"),
+        (lambda app, s: s.join(app.stream("o"), pair, within=-1, grace=0), "within must be from"),
+        (lambda app, s: s.join(app.stream("o"), pair, within=(1, 2, 3), grace=0), "one duration, or two"),
+        (lambda app, s: s.join(app.table("o"), pair, within=1, grace=0), "need two streams"),
+        (lambda app, s: s.outer_join(app.table("o"), pair, within=None, grace=0), "need two streams"),
         (lambda app, s: s.join(app.table("o"), pair, on=str), r"rekey\(\) the stream first"),
         (lambda app, s: s.join(app.table("o"), pair, grace=5), "give it history=5"),
         (lambda app, s: s.join(app.table("o", history=4), pair, grace=5), "give it history=5"),
@@ -165,7 +165,7 @@ def test_an_error_in_a_joiner_names_its_record():
         (lambda app, s: s.join(app.table("o"), None), "join takes a function"),
         (lambda app, s: s.join(App("other").table("o"), pair), "two applications"),
         (lambda app, s: app.table("o").join(s, pair), "a table joins only a table"),
-        (lambda app, s: [s.join(s, pair, within=1) for _ in range(2)], "another with name="),
+        (lambda app, s: [s.join(s, pair, within=1, grace=0) for _ in range(2)], "another with name="),
     ],
 )
 def test_a_join_that_cannot_work_says_why(mistake, message):

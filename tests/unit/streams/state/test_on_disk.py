@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+from functools import partial
 
 import pytest
 
@@ -16,6 +17,7 @@ from barnabas.streams.state import (
     StateError,
     VersionedStore,
     WindowStore,
+    timed,
 )
 from barnabas.streams.state.backend import Checkpoint
 from barnabas.streams.state.folder import StateFolder
@@ -182,16 +184,40 @@ def test_changing_an_object_does_not_change_the_store():
     assert store.get("ada") == ["tea"]
 
 
-def test_expired_windows_leave_the_disk_without_tombstones(tmp_path):
+def test_expired_windows_leave_the_disk_and_get_one_tombstone_each(tmp_path):
     with StateFolder(tmp_path, "app") as folder:
         backend = folder.backend("s", 0)
         store = WindowStore("s", TEXT, PYTHON, backend, retention_ms=120_000)
+        tombstones = 0
         for minute in range(100):
             store.put("a", minute * 60_000, minute, 0)
-            assert None not in store.changes().values
+            tombstones += store.changes().values.count(None)
             store.committed(minute + 1)
         assert [value for _, value, _ in store.fetch("a")] == [98, 99]
         assert len(backend.scan(Span(), 1000)) == 2 * 3  # rows and their index
+        assert tombstones == 97
+
+
+@pytest.mark.parametrize("kind", [WindowStore, partial(WindowStore, duplicates=True), SessionStore])
+def test_the_next_owner_finishes_the_tombstones_of_many_expired_rows(kind, monkeypatch):
+    def commit(store):
+        changes = store.changes()
+        changelog.update(zip(*changes, strict=True))
+        store.committed(1)
+        return changes.values.count(None)
+
+    def put(key, time):
+        first.put(*((key, time, time, 1) if kind is SessionStore else (key, time, 1, time)))
+        return commit(first)
+
+    monkeypatch.setattr(timed, "_TOMBSTONES_AT_ONCE", 10)
+    changelog, (first, second) = {}, (kind("s", TEXT, PYTHON, retention_ms=1000) for _ in range(2))
+    for number in range(25):
+        put(str(number), 0)
+    assert put("new", 600_000) == 12
+    second.restore(list(changelog), list(changelog.values()), 1)
+    assert [commit(second) for _ in range(3)] == [10, 3, 0]
+    assert len(list(filter(None, changelog.values()))) == len(list(second.between())) == 1
 
 
 def test_long_scans_merge_all_layers_while_the_caller_deletes(tmp_path):

@@ -34,10 +34,9 @@ def waits_for(session: Session) -> str:
 
 def warning_of(session: Session) -> str:
     """Why the results may be wrong, or be lost."""
-    copartition_check = session.context.topics.copartition_check
-    return " ".join(
-        filter(None, [copartition_check.warning if copartition_check else "", session.processor.old_results.warning])
-    )
+    topics = session.context.topics
+    of_keys = topics.copartition_check.warning if topics.copartition_check else ""
+    return " ".join(filter(None, [of_keys, session.processor.old_results.warning, topics.warning]))
 
 
 def tasks_of(session: Session) -> list[TaskStatus]:

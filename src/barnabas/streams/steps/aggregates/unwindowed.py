@@ -9,7 +9,7 @@ from barnabas.streams.state import KeyValueStore, StateError
 from barnabas.streams.steps.aggregates.fold import Fold, spare
 from barnabas.streams.steps.batch import Batch, Results
 from barnabas.streams.steps.step import Context, Step
-from barnabas.streams.steps.tables import NO_KEY, NO_VALUE
+from barnabas.streams.steps.tables import NO_VALUE
 
 
 class Aggregate(Step):
@@ -23,7 +23,7 @@ class Aggregate(Step):
         self._fold: Final = fold
 
     def process(self, batch: Batch) -> None:
-        batch = self.without_nulls(batch, batch.keys, NO_KEY)
+        batch = self.with_keys(batch)
         self.forward(self._updates(self.without_nulls(batch, batch.values, NO_VALUE)))
 
     def _updates(self, batch: Batch) -> Batch:

@@ -22,7 +22,7 @@ from barnabas.streams.steps.aggregates.fold import Fold
 from barnabas.streams.steps.batch import Batch, Results
 from barnabas.streams.steps.silence import Silence
 from barnabas.streams.steps.step import Context, Held, WindowedStep
-from barnabas.streams.steps.tables import NO_KEY, PerCommit
+from barnabas.streams.steps.tables import PerCommit
 
 FINAL: Final = "final"
 PER_COMMIT: Final = "per commit"
@@ -72,7 +72,7 @@ class WindowedAggregate(WindowedStep):
         """The stored windows with positions in this range."""
 
     def process(self, batch: Batch) -> None:
-        batch = self.without_nulls(batch, batch.keys, NO_KEY)
+        batch = self.with_keys(batch)
         if batch.keys:
             self._store.expire_up_to(min(max(batch.timestamps), self._limit))
             self._add_all(batch)
@@ -81,12 +81,11 @@ class WindowedAggregate(WindowedStep):
             self._close()
 
     def rewind(self, latest: int) -> None:
-        """Windows open again, unless their final results have left."""
+        """The windows that have had no record open again. The store may have deleted the others."""
         if self._newest > latest:
             self._newest = self._store.time
         if self._first_open + self._delay > latest:
-            first = self._store.time + (-self._delay if self._final is None else 1)
-            self._first_open = self._emitted_before = max(0, min(self._first_open, first))
+            self._first_open = self._emitted_before = max(0, min(self._first_open, self._store.time + 1))
         self._close()
 
     def start(self) -> None:

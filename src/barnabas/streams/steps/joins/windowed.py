@@ -42,6 +42,11 @@ class JoinWindow(msgspec.Struct, frozen=True):
     """After so long without a record, the clock closes windows."""
     is_eager: bool = False
     """Whether a record without a partner is reported at once. A pair may then follow. SQL's dialect needs this."""
+    is_strict: bool = False
+    """Whether a record is late if it may have missed a partner, or if a partner's window has closed in a join that
+    reports those. It still pairs up with the others. Otherwise it gets the results that are left, as in Kafka Streams.
+    """
+    is_grace_given: bool = True
 
     @property
     def retention(self) -> int:
@@ -86,6 +91,9 @@ class WindowJoin(WindowedStep):
         self.time_mark = f"{stores[Side.LEFT]}/time"
         self._limit_mark: Final = f"{stores[Side.LEFT]}/limit"
         self._followed_mark: Final = f"{stores[Side.LEFT]}/followed"
+        self._settled_mark: Final = f"{stores[Side.LEFT]}/settled"
+        """The windows that end before it have closed, also if the grace has been raised since."""
+        self._is_strict: Final = window.is_strict and not context.skips_late
         self._limit = FOREVER
         self._silent_time = -1
         self._newest_marks: Final = {side: f"{stores[side]}/newest" for side in Side}
@@ -97,6 +105,11 @@ class WindowJoin(WindowedStep):
         self._waited_out, self._next_ask = -1, -inf
 
     def start(self) -> None:
+        marks = self.context.marks
+        if self._is_strict and self._unmatched and self.time_mark in marks:
+            # Without the mark, windows may have closed under no grace at all.
+            time = min(marks[self.time_mark], marks.get(self._limit_mark, FOREVER))
+            marks.setdefault(self._settled_mark, time - (self._window.grace if self._window.is_grace_given else 0))
         if self._lead and self._is_ahead:
             self._lead.observe(self._slower(), self.context.marks[self._lead_mark], self.context.now)
 
@@ -228,12 +241,17 @@ class WindowJoin(WindowedStep):
         self._stores[side].savepoint()
         try:
             partners = self._partners(side, key, timestamp, time)
-            results = self._store_and_join(side, record, partners, time)
+            is_late = self._is_strict and timestamp <= self._window.last_closed(side, time)
+            if self._is_strict and side.other in self._unmatched and partners:
+                first = self.context.marks.get(self._settled_mark, -1) - self._window.reach(side.other)
+                is_late |= partners[0][0] < first
+                partners = [partner for partner in partners if partner[0] >= first]
+            results = self._store_and_join(side, record, partners, time, is_late=is_late)
         except Exception as error:  # noqa: BLE001 - the policy decides
             self._stores[side].roll_back()
             self.context.failed(record, 0, error)
             return
-        if not results and timestamp <= self._window.last_closed(side, time):
+        if is_late or (not results and timestamp <= self._window.last_closed(side, time)):
             self.context.late(record, 0, f"the window of the timestamp {timestamp} has closed; the newest is {time}")
         elif (past := max(time, self.context.marks.get(self._followed_mark, -1)) - timestamp - self._window.grace) > 0:
             self.context.out_of_order(1)
@@ -248,18 +266,20 @@ class WindowJoin(WindowedStep):
 
     def _partners(self, side: Side, key: Any, timestamp: int, time: int) -> list[Timed]:
         """The records of the other side that are close enough, and have not expired."""
-        window, with_edge = self._window, self.context.is_governed
+        window, with_edge = self._window, self.context.is_governed or self._is_strict
         oldest = min(self.context.marks.get(self._newest_marks[side.other], 0), time) - window.retention + 1
         earliest, latest = max(oldest - with_edge, timestamp - window.reach(side.other)), timestamp + window.reach(side)
         found = self._stores[side.other].fetch(key, earliest, latest, with_edge=with_edge)
         return [(at, partner) for at, partner, _ in found]
 
-    def _store_and_join(self, side: Side, record: Batch, partners: list[Timed], time: int) -> list[Timed]:
+    def _store_and_join(
+        self, side: Side, record: Batch, partners: list[Timed], time: int, *, is_late: bool
+    ) -> list[Timed]:
         key, value, timestamp = record.keys[0], record.values[0], record.timestamps[0]
         store = self._stores[side]
         store.put(key, timestamp, value, timestamp)
-        if not partners and self._joiner.keeps(side):
-            grace = self._window.grace if self.context.is_governed else 0
+        if not partners and not is_late and self._joiner.keeps(side):
+            grace = self._window.grace if self.context.is_governed or self._is_strict else 0
             if self._window.is_eager or timestamp + self._window.reach(side) + grace < time:
                 return [(timestamp, self._joiner.join(side, value, None))]
             self._unmatched[side].add(key, value, timestamp, record.headers[0])
@@ -271,6 +291,8 @@ class WindowJoin(WindowedStep):
 
     def _close_windows(self, time: int) -> None:
         """Report the records for which no partner can come any more. Of one timestamp, the right ones go first."""
+        if self._is_strict and self._unmatched:
+            self._raise_mark(self._settled_mark, time - self._window.grace)
         closed = [
             (record.timestamps[0], side, record)
             for side in (Side.RIGHT, Side.LEFT)

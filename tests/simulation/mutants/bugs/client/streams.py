@@ -12,11 +12,15 @@ from msgspec.structs import replace as with_fields
 from barnabas.client.groups.committed import NOBODY
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.producer.producer import Producer
+from barnabas.streams import windows
+from barnabas.streams.runtime import topics
 from barnabas.streams.runtime.roster import Roster
 from barnabas.streams.runtime.writer import Writer
+from barnabas.streams.state.timed import TimedStore
 from barnabas.streams.steps.aggregates import held
 from barnabas.streams.steps.joins.windowed import WindowJoin
 from barnabas.streams.steps.past import Past
+from barnabas.streams.task import outputs, task
 from barnabas.streams.task.context import StepContext
 from barnabas.streams.task.copartition_check import CopartitionCheck
 from barnabas.streams.task.quiet import Quiet
@@ -30,6 +34,7 @@ from tests.simulation.replays.run import run_case
 from tests.simulation.replays.shapes import shaped
 from tests.simulation.replays.steps import LookUp, Pair, Read, Step, Topic
 from tests.simulation.replays.summaries import Summarise, Window
+from tests.simulation.streams import defaults
 from tests.simulation.streams.run import Scenario, run_seed
 from tests.simulation.streams.script import an_instance_freezes_before_its_offsets, slow_code_meets_a_rebalance
 
@@ -65,6 +70,14 @@ def _folded(name: str, patch: Patch, functions: tuple[str, ...], window: Window,
 
 def _shaped(name: str, seed: int, patch: Patch) -> Mutant:
     return Mutant(f"a streams {name}", (patch,), seed, alone=lambda it: run_case(shaped(it)), promise="rows are right")
+
+
+def _told(name: str, patch: Patch, story: Callable[[], None], promise: str) -> Mutant:
+    return Mutant(f"a streams {name}", (patch,), 1, alone=lambda _: story(), promise=promise)
+
+
+def _lenient(right: Right, join: WindowJoin, context: Any, joiner: Any, window: Any, **more: Any) -> None:
+    right(join, context, joiner, with_fields(window, is_strict=False), **more)
 
 
 def _timing(**changes: Any) -> Patch:
@@ -149,4 +162,46 @@ MUTANTS: Final = (
     _shaped("filtered record moves no time", 4, _timing(direct=frozenset())),
     _shaped("join ignores a silence", 26, Patch(WindowJoin, "tick", nothing)),
     _shaped("late record is not counted", 25, Patch(StepContext, "late", nothing)),
+    _told(
+        "window has no grace by default",
+        Patch(windows, "DEFAULT_GRACE_MS", 0),
+        defaults.disorder_counts_and_a_late_record_is_kept,
+        "within the grace is lost",
+    ),
+    _told(
+        "late record gets no dead letter",
+        Patch(StepContext, "_write_dead_letter", nothing),
+        defaults.disorder_counts_and_a_late_record_is_kept,
+        "a late record is lost",
+    ),
+    _told(
+        "sink leaves the key None to the producer",
+        wrapped(outputs, "_with_none_first", lambda right, key, *more: None if key is None else right(key, *more)),
+        defaults.none_is_one_group_whichever_partition_has_its_records,
+        "the group None is split",
+    ),
+    _told(
+        "task counts its own share of the group None",
+        wrapped(task, "_refusals_of_none", lambda right, *args: dict.fromkeys(right(*args), "")),
+        defaults.none_is_one_group_whichever_partition_has_its_records,
+        "the group None is split",
+    ),
+    _told(
+        "changelog deletes by age",
+        wrapped(topics, "changelog_settings", lambda right: right() | {"cleanup.policy": "compact,delete"}),
+        defaults.only_tombstones_delete_windows,
+        "a pause would delete open windows",
+    ),
+    _told(
+        "window expires without a tombstone",
+        wrapped(TimedStore, "_sweep", lambda right, *args: right(*args)[:0]),
+        defaults.only_tombstones_delete_windows,
+        "expired windows stay",
+    ),
+    _told(
+        "join reports a late record as unmatched",
+        wrapped(WindowJoin, "__init__", _lenient),
+        defaults.a_late_order_is_not_called_unpaid,
+        "a paid order is called unpaid",
+    ),
 )
