@@ -1,7 +1,8 @@
 """Java's date patterns, such as `yyyy-MM-dd'T'HH:mm:ssX`, for writing and reading times. Names are English.
 
 Reading ignores case. A part that the pattern lacks is that of 1970-01-01T00:00, and a day beyond the end of its month
-becomes the last day. Weeks start on Sunday, and the first week of a year is the one with January 1.
+becomes the last day, unless the pattern is exact. Weeks start on Sunday, and the first week of a year is the one with
+January 1.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from barnabas.java.times import DAY
 _MAX_LENGTH = 500
 _MAX_NESTING = 10
 _TOKEN = re.compile(r"([A-Za-z])\1*|'(?:[^']|'')*+'|.", re.DOTALL)
+_MONTH_OR_MINUTE = re.compile(r"[Hh]:M|y[-/.]m|m[-/.]y")
 _NAMES = {
     "month": "January February March April May June July August September October November December",
     "weekday": "Sunday Monday Tuesday Wednesday Thursday Friday Saturday",
@@ -272,12 +274,16 @@ class DatePattern:
 
     _reserved = "'[]{}#"
 
-    def __init__(self, pattern: str) -> None:
+    def __init__(self, pattern: str, *, is_exact: bool = False) -> None:
+        """An exact pattern reads only dates that exist, and refuses letters that cannot have been meant."""
         if len(pattern) > _MAX_LENGTH:
             raise EvaluationError(f"a date pattern may have at most {_MAX_LENGTH} characters")
         self._pattern = pattern
         self._parts = _parts(pattern, self._field, self._reserved)
         self._read = [part for part in self._parts if part.field]
+        self._is_exact = is_exact
+        if is_exact:
+            _check_letters(pattern, [part.field for part in self._read])
 
     def _field(self, letter: str, count: int, touches_number: bool) -> _Part:
         return _part(letter, count)
@@ -318,7 +324,12 @@ class DatePattern:
         if match is None:
             raise EvaluationError(f"{text[:100]!r} does not match the pattern {self._pattern!r}")
         found = zip(self._read, match.groups(), strict=True)
-        return {part.field: part.read(piece) for part, piece in found if piece is not None}
+        if not self._is_exact:
+            return {part.field: part.read(piece) for part, piece in found if piece is not None}
+        try:
+            return _existing({part.field: part.read(piece) for part, piece in found if piece is not None})
+        except EvaluationError as error:
+            raise EvaluationError(f"{text[:100]!r} is not a date or time in {self._pattern!r}: {error}") from None
 
 
 class LooseDatePattern(DatePattern):
@@ -381,6 +392,20 @@ class SimpleDatePattern(DatePattern):
 
 date_pattern = functools.lru_cache(maxsize=128)(DatePattern)
 loose_date_pattern = functools.lru_cache(maxsize=128)(LooseDatePattern)
+
+
+def _check_letters(pattern: str, fields: list[str]) -> None:
+    """Other databases write `YYYY-MM-DD` and `HH:MM`, which mean something else here."""
+    confusions = (("day_of_year", "day"), ("week_year", "week"))
+    if "month" in fields and any(written in fields and needed not in fields for written, needed in confusions):
+        raise EvaluationError(f"in {pattern!r}, Y is the year of a week and D the day of the year: write y and d")
+    if _MONTH_OR_MINUTE.search(pattern):
+        raise EvaluationError(f"in {pattern!r}, M is the month and m the minute")
+
+
+def _existing(fields: dict[str, Any]) -> dict[str, Any]:
+    times.days_of(_year(fields), fields.get("month", 1), fields.get("day", 1))
+    return fields
 
 
 def _year(fields: dict[str, Any]) -> int:

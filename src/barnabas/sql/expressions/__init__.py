@@ -2,7 +2,7 @@
 
 The generated source has only names that the compiler made up. Every literal, field name and function reaches it as a
 constant in its namespace, so no text from a statement ever becomes code. An operation that fails for a row gives null
-and calls `report`. This folder imports `sql.functions`, `sql.language` and `sql.types`, and does no I/O.
+and calls `report`. This folder imports `sql.dialect`, `sql.functions`, `sql.language` and `sql.types`, and does no I/O.
 """
 
 from barnabas.sql.expressions.aggregates import Aggregates, compile_aggregates

@@ -9,14 +9,15 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from barnabas.sql.dialect import KSQLDB, Dialect
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import SqlError
+from barnabas.sql.expressions.branches import Branch
 from barnabas.sql.expressions.compiler import Compiler, located
 from barnabas.sql.expressions.emitter import Code, Emitter, Report, guards_of, indented, present_and
 from barnabas.sql.expressions.rows import Row, variables_for
 from barnabas.sql.expressions.source import Source
 from barnabas.sql.functions.aggregate.base import Aggregator, Undoable
-from barnabas.sql.functions.aggregate.numeric import Count, Sum
+from barnabas.sql.functions.aggregate.numeric import Count
 from barnabas.sql.functions.values import packer, unpack
 from barnabas.sql.language.expressions import Call
 from barnabas.sql.types import DOUBLE, Field, SqlType
@@ -49,11 +50,11 @@ class _Compiled(msgspec.Struct, frozen=True):
     state: str
     lines: list[str]
     arguments: list[Code]
-    passes: Code | None
+    passes: Branch | None
 
 
 def compile_aggregates(
-    calls: Sequence[Call], columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB, *, merges: bool = True
+    calls: Sequence[Call], columns: Sequence[Field], report: Report, dialect: Dialect, *, merges: bool = True
 ) -> Aggregates:
     """Without `merges`, which only session windows need, equal rows always give equal states."""
     source = Source(report, dialect)
@@ -63,7 +64,10 @@ def compile_aggregates(
     for number, call in enumerate(calls):
         with out.nested_block() as lines, located(call):
             compiler = Compiler(out, variables)
-            resolved, passes = compiler.resolve(call), compiler.passes(call)
+            resolved = compiler.resolve(call)
+            with out.nested_block() as of_filter:
+                condition = compiler.passes(call)
+            passes = None if condition is None else Branch(of_filter, condition)
             compiled.append(
                 _Compiled(call, resolved.type, resolved.aggregator(), f"s{number}", lines, resolved.columns(), passes)
             )
@@ -105,14 +109,16 @@ def _step(out: Emitter, each: _Compiled, method: str, arrival: str) -> list[str]
     values = [code.nullable if aggregator.takes_nulls else code.text for code in each.arguments]
     if type(aggregator) is Count:
         lines = [f"{state} {sign}= 1"]
-    elif type(aggregator) is Sum and not aggregator.exact:
+    elif aggregator.is_plain_total:
         lines = [f"{state} {sign}= {values[0]}"]
     else:
         arguments = ", ".join([state, *values, *([arrival] if aggregator.ordered else [])])
         lines = out.attempted(f"{state} = {out.constant(getattr(aggregator, method))}({arguments})", each.call)
     guards = () if aggregator.takes_nulls else guards_of(*each.arguments)
-    passes = "True" if each.passes is None else each.passes.nullable
-    return [*each.lines, f"if {present_and(guards, passes)}:", *indented(lines)]
+    lines = [*each.lines, f"if {present_and(guards, 'True')}:", *indented(lines)]
+    if each.passes is None:
+        return lines
+    return [*each.passes.lines, f"if {each.passes.code.nullable}:", *indented(lines)]
 
 
 def _merge(out: Emitter, each: _Compiled, at: int) -> list[str]:
@@ -121,7 +127,7 @@ def _merge(out: Emitter, each: _Compiled, at: int) -> list[str]:
 
 def _result(out: Emitter, each: _Compiled) -> list[str]:
     kind = type(each.aggregator)
-    if kind.result is Aggregator.result or (kind is Sum and each.type == DOUBLE):
+    if kind.result is Aggregator.result or (each.aggregator.is_plain_total and each.type == DOUBLE):
         return []
     line = f"{each.state} = {out.constant(each.aggregator.result)}({each.state})"
     return out.attempted(line, each.call, f"{each.state} = None")

@@ -1,4 +1,4 @@
-"""The operators + - * / and %. Integers divide towards zero, and doubles never fail, as in Java."""
+"""The operators + - * / and %. Integers divide towards zero."""
 
 from __future__ import annotations
 
@@ -26,13 +26,19 @@ def binary(out: Emitter, operator: str, left: Code, right: Code) -> tuple[Code, 
     if type is None or not (is_numeric(type) or (type == STRING and operator == "+")):
         raise SqlError(f"The operator {operator} does not work on {left.type} and {right.type}.")
     if NULL in (left.type, right.type):
+        if out.dialect.propagates_nulls:
+            return binary(out, operator, *(converted(out, it, type) for it in (left, right)))
         raise SqlError(f"The operator {operator} does not work on a bare NULL. Use CAST(NULL AS {type}).")
     may_fail = operator in "/%" and not (right.is_literal and right.value)
     if isinstance(type, DecimalType):
-        type = result_type(operator, as_decimal_type(left.type), as_decimal_type(right.type))
+        type = result_type(operator, as_decimal_type(left.type), as_decimal_type(right.type), out.dialect)
         return out.apply(type, _decimal_operation(operator, type), left, right), may_fail
+    if type == DOUBLE and out.dialect.has_standard_values:
+        return _of_checked_doubles(out, operator, _as_operand(out, left), _as_operand(out, right)), True
     if type == DOUBLE:
         return _of_doubles(out, operator, _as_operand(out, left), _as_operand(out, right)), False
+    if type == STRING and out.dialect.propagates_nulls:
+        return Code(type, f"({left.text} + {right.text})", guards), False
     if type == STRING:
         return Code(type, f"({_spelled(out, left)} + {_spelled(out, right)})"), False
     if operator in "+-*":
@@ -65,6 +71,34 @@ def _fitted(out: Emitter, code: Code) -> Code:
 def _as_operand(out: Emitter, code: Code) -> Code:
     """Python itself turns an int that meets a float into a float."""
     return converted(out, code, DOUBLE) if code.is_literal or isinstance(code.type, DecimalType) else code
+
+
+def _of_checked_doubles(out: Emitter, operator: str, left: Code, right: Code) -> Code:
+    if operator == "%" or (operator == "/" and not (right.is_literal and right.value)):
+        return out.apply(DOUBLE, _checked_quotient if operator == "/" else _checked_remainder, left, right)
+    result, one, other = out.new_name(), out.new_name(), out.new_name()
+    operation = f"({result} := ({one} := {left.text}) {operator} ({other} := {right.text}))"
+    checked = f"{out.constant(_checked_double)}({result}, {one}, {other})"
+    # Only an infinity or NaN leaves a difference to itself.
+    return Code(DOUBLE, f"({checked} if {operation} - {result} else {result})", guards_of(left, right))
+
+
+def _checked_double(result: float, left: float, right: float) -> float:
+    if math.isinf(result) and math.isfinite(left) and math.isfinite(right):
+        raise EvaluationError(f"the result for {left} and {right} does not fit into a DOUBLE")
+    return result
+
+
+def _checked_quotient(left: float, right: float) -> float:
+    if not right and left == left:
+        raise EvaluationError("division by zero")
+    return _checked_double(_double_quotient(left, right), left, right)
+
+
+def _checked_remainder(left: float, right: float) -> float:
+    if not right:
+        raise EvaluationError("division by zero")
+    return _double_remainder(left, right)
 
 
 def _of_doubles(out: Emitter, operator: str, left: Code, right: Code) -> Code:

@@ -1,4 +1,4 @@
-"""AND, OR and CASE, which evaluate an operand only if it can matter. Long chains of them stay flat."""
+"""AND, OR, CASE and COALESCE, which evaluate an operand only if it can matter. Long chains of them stay flat."""
 
 from __future__ import annotations
 
@@ -35,6 +35,15 @@ def logical(out: Emitter, is_and: bool, operands: Sequence[Branch]) -> Code:
         step = [f"if ({next} := {each.code.nullable}) is not {is_and}: {result} = {next}"]
         out.lines += [f"if {result} is not {not is_and}:", *indented(each.lines + step)]
     return Code(BOOLEAN, result, (result,) if nullable else ())
+
+
+def first_present(out: Emitter, type: SqlType, operands: Sequence[Branch]) -> Code:
+    name = out.new_name()
+    first, *rest = ([*each.lines, f"{name} = {each.code.nullable}"] for each in operands)
+    out.lines += first
+    for lines in rest:
+        out.lines += [f"if {name} is None:", *indented(lines)]
+    return Code(type, name, (name,) if all(each.code.guards for each in operands) else ())
 
 
 def chosen(out: Emitter, conditions: Sequence[Branch], results: Sequence[Branch]) -> Code:

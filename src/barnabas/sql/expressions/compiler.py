@@ -16,10 +16,10 @@ from barnabas.sql.expressions.branches import Branch
 from barnabas.sql.expressions.conversions import constructed, converted, list_type, type_of_integer
 from barnabas.sql.expressions.emitter import Code, Emitter, Variable, any_null, guards_of, indented
 from barnabas.sql.expressions.type_names import check_type_size, map_type, resolve_type
-from barnabas.sql.functions import LIMITS, find_function
+from barnabas.sql.functions import LIMITS, Function, find_function
 from barnabas.sql.functions.limits import bounded
 from barnabas.sql.functions.scalar.nulls import coalesce
-from barnabas.sql.functions.scalar.standard import remainder
+from barnabas.sql.functions.scalar.standard import concatenation, remainder
 from barnabas.sql.functions.scalar.strings import concat
 from barnabas.sql.language import expressions as tree
 from barnabas.sql.language.expressions import Expression
@@ -63,7 +63,7 @@ class Compiler:
         self._checks_only = checks_only
         """Only the type is wanted, so the call of an aggregate or table function may stand anywhere."""
         self._fails_lambda = False
-        """Here a failure, or an operator or condition that meets null, fails the call that has the lambda."""
+        """Here a failure fails the call that has the lambda. In ksqlDB, so does an operator that meets null."""
 
     def code(self, node: Expression) -> Code:
         with located(node):
@@ -101,7 +101,7 @@ class Compiler:
             case tree.Comparison():
                 return self._comparison(node)
             case tree.Logical():
-                return self._logical(node)
+                return self._logical(node, self._condition)
             case tree.Not(operand):
                 return _negated(self._condition(operand, "NOT"), True)
             case tree.IsNull(operand, negated):
@@ -111,7 +111,7 @@ class Compiler:
             case tree.In(operand, choices, negated):
                 codes = list(map(self.code, (operand, *choices)))
                 found = predicates.among(out, codes[0], codes[1:])
-                return _negated(Code(BOOLEAN, found.text, _of_arithmetic(node, codes)), negated)
+                return _negated(Code(BOOLEAN, found.text, found.guards + self._unknown(node, codes)), negated)
             case tree.Like(operand, pattern):
                 matches = predicates.like(out, self.code(operand), self.code(pattern), node)
                 return _negated(self._present(matches), node.negated)
@@ -186,7 +186,7 @@ class Compiler:
         return self._attempt(code, node) if may_fail else self._out.named(code), False
 
     def _present(self, code: Code) -> Code:
-        if not self._fails_lambda or not code.guards:
+        if not self._fails_lambda or not code.guards or self._out.dialect.propagates_nulls:
             return code
         self._out.lines.append(f"if {any_null(code.guards)}: {self._out.constant(_refuse_null)}()")
         return Code(code.type, code.text)
@@ -195,7 +195,7 @@ class Compiler:
         return self._out.named(code) if self._fails_lambda else self._out.attempt(code, node)
 
     def _cast(self, operand: Code, type: SqlType, node: Expression) -> Code:
-        convert = caster(operand.type, type)
+        convert = caster(operand.type, type, self._out.dialect)
         if convert is unchanged:
             return Code(type, operand.text, operand.guards)
         code = self._out.apply(type, convert, operand)
@@ -209,11 +209,21 @@ class Compiler:
             raise SqlError(f"{where} needs a BOOLEAN, not {code.type}.", node.position)
         return self._present(code)
 
+    def truth(self, node: Expression, where: str) -> Code:
+        """A condition for which null is as good as false. So `kind = 'n' AND ...` also guards against a null kind."""
+        if isinstance(node, tree.Logical) and self._out.dialect.propagates_nulls:
+            return self._logical(node, self._true_or_false)
+        return self._condition(node, where)
+
+    def _true_or_false(self, node: Expression, where: str) -> Code:
+        code = self.truth(node, where)
+        return Code(BOOLEAN, code.test(code.text))
+
     def _branch(self, compile: Callable[..., Code], *arguments: Any) -> Branch:
         with self._out.nested_block() as lines:
             return Branch(lines, compile(*arguments))
 
-    def _logical(self, node: tree.Logical) -> Code:
+    def _logical(self, node: tree.Logical, compile: Callable[[Expression, str], Code]) -> Code:
         operands: list[Expression] = []
         waiting: list[Expression] = [node]
         while waiting:
@@ -221,27 +231,38 @@ class Compiler:
                 waiting += [each.right, each.left]
             else:
                 operands.append(each)
-        compiled = [self._branch(self._condition, each, node.operator) for each in operands]
+        compiled = [self._branch(compile, each, node.operator) for each in operands]
         return branches.logical(self._out, node.operator == "AND", compiled)
 
     def _comparison(self, node: tree.Comparison) -> Code:
         codes = [self.code(node.left), self.code(node.right)]
-        unknown = () if "DISTINCT" in node.operator else _of_arithmetic(node, codes)
+        unknown = () if "DISTINCT" in node.operator else self._unknown(node, codes)
         left, right = (replace(code, guards=tuple(g for g in code.guards if g not in unknown)) for code in codes)
-        return Code(BOOLEAN, predicates.compared(self._out, node.operator, left, right, node).text, unknown)
+        code = predicates.compared(self._out, node.operator, left, right, node)
+        return Code(BOOLEAN, code.text, code.guards + unknown)
+
+    def _unknown(self, node: Expression, operands: Sequence[Code]) -> tuple[str, ...]:
+        """In ksqlDB a test of a null is false, but one of arithmetic without a result is null. These are its guards."""
+        if self._out.dialect.propagates_nulls:
+            return ()
+        pairs = zip(tree.children(node), operands, strict=True)
+        computed = (code for child, code in pairs if isinstance(child, tree.Arithmetic | tree.Sign))
+        return guards_of(*(code for code in computed if is_numeric(code.type)))
 
     def _between(self, node: tree.Between) -> Code:
         codes = [self._out.named(self.code(node.operand)), self.code(node.low), self.code(node.high)]
         low = predicates.compared(self._out, ">=", codes[0], codes[1], node)
         high = predicates.compared(self._out, "<=", codes[0], codes[2], node)
-        return Code(BOOLEAN, f"({low.text} and {high.text})", _of_arithmetic(node, codes))
+        if low.guards != high.guards:  # one bound may decide although the other is null
+            return branches.logical(self._out, True, [Branch([], low), Branch([], high)])
+        return Code(BOOLEAN, f"({low.text} and {high.text})", low.guards + self._unknown(node, codes))
 
     def _case(self, node: tree.Case) -> Code:
         operand = None if node.operand is None else self._out.named(self.code(node.operand))
 
         def condition(when: Expression) -> Code:
             if operand is None:
-                return self._condition(when, "WHEN")
+                return self.truth(when, "WHEN")
             return predicates.compared(self._out, "=", operand, self.code(when), when)
 
         conditions = [self._branch(condition, when.condition) for when in node.whens]
@@ -280,7 +301,7 @@ class Compiler:
         return constructed(self._out, type, parts, type)
 
     def _call(self, node: tree.Call) -> Code:
-        out, function = self._out, find_function(node.name)
+        out, function = self._out, find_function(node.name, self._out.dialect)
         kind = function.kind
         if kind != "aggregate" and (node.is_distinct or node.where is not None):
             raise SqlError(f"DISTINCT and FILTER need an aggregate function, but {node.name} is none.")
@@ -288,6 +309,8 @@ class Compiler:
             return self.code(tree.Arithmetic("%", node.arguments[0], node.arguments[1], at=node.at))
         if kind != "scalar" and (not self._checks_only or self._uses_parameters(node)):
             raise SqlError(f"{node.name} is {'an' if kind == 'aggregate' else 'a'} {kind} function. It cannot be here.")
+        if function.signatures[0].implementation is coalesce and out.dialect.stops_at_failures and not node.star:
+            return self._first_present(node, function)
         resolved = self.resolve(node)
         if kind == "aggregate":
             check_type_size(resolved.type, {}, node.position)
@@ -299,18 +322,25 @@ class Compiler:
         if implementation is unchanged:
             return Code(resolved.type, arguments[0].text, arguments[0].guards)
         if implementation is coalesce:
-            out.lines.append(f"{(name := out.new_name())} = {arguments[0].nullable}")
-            out.lines += [f"if {name} is None: {name} = {argument.nullable}" for argument in arguments[1:]]
-            return Code(resolved.type, name, (name,) if all(argument.guards for argument in arguments) else ())
+            return branches.first_present(out, resolved.type, [Branch([], each) for each in arguments])
+        if implementation is concatenation and out.deadline is None:
+            return Code(resolved.type, f"({arguments[0].text} + {arguments[1].text})", guards_of(*arguments))
         if implementation is concat and len(arguments) <= _FEW and out.deadline is None:
             empty = out.constant("")
             parts = [f"({each.nullable} or {empty})" if each.guards else each.text for each in arguments]
             return Code(STRING, f"({' + '.join(parts)})")
         return out.maybe_null(resolved.call(out)) if self._fails_lambda else out.attempt(resolved.call(out), node)
 
+    def _first_present(self, node: tree.Call, function: Function) -> Code:
+        """An argument that is not needed must not stop the query."""
+        given = [self._branch(self.code, each) for each in node.arguments]
+        resolved = calls.resolve(self._out, node, function, [each.code for each in given], self._lambda)
+        operands = [Branch(each.lines, code) for each, code in zip(given, resolved.arguments, strict=True)]
+        return branches.first_present(self._out, resolved.type, operands)
+
     def passes(self, node: tree.Call) -> Code | None:
         """The condition of an aggregate call's FILTER."""
-        return None if node.where is None else self._condition(node.where, "FILTER")
+        return None if node.where is None else self.truth(node.where, "FILTER")
 
     def _uses_parameters(self, node: Expression) -> bool:
         return any(isinstance(each, tree.LambdaVariable) and each.name in self._parameters for each in tree.walk(node))
@@ -318,7 +348,7 @@ class Compiler:
     def resolve(self, node: tree.Call) -> calls.Resolved:
         """Compiles a call's arguments, and finds its signature."""
         with located(node):
-            function, arguments = find_function(node.name), node.arguments
+            function, arguments = find_function(node.name, self._out.dialect), node.arguments
             if (
                 function.kind == "aggregate"
                 and not arguments
@@ -357,13 +387,6 @@ def _read(name: str, variables: Mapping[str, Variable]) -> Code:
     if name not in variables:
         raise SqlError(f"There is no column {name} here.{did_you_mean(name, variables)}")
     return Code(variables[name].type, variables[name].text, (variables[name].text,))
-
-
-def _of_arithmetic(node: Expression, operands: Sequence[Code]) -> tuple[str, ...]:
-    """A test of a null is false, but a test of arithmetic that has no result is null. These are its guards."""
-    pairs = zip(tree.children(node), operands, strict=True)
-    computed = (code for child, code in pairs if isinstance(child, tree.Arithmetic | tree.Sign))
-    return guards_of(*(code for code in computed if is_numeric(code.type)))
 
 
 def _negated(code: Code, negated: bool) -> Code:

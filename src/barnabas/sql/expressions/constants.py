@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from barnabas.sql.dialect import KSQLDB, Dialect
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions.compiler import located
 from barnabas.sql.expressions.conversions import literal_as
@@ -13,7 +13,7 @@ from barnabas.sql.language.expressions import ArrayConstructor, Expression, MapC
 from barnabas.sql.types import ArrayType, MapType, SqlType, StructType
 
 
-def constant_value(expression: Expression, type: SqlType, dialect: Dialect = KSQLDB) -> Any:
+def constant_value(expression: Expression, type: SqlType, dialect: Dialect) -> Any:
     """The value in the given type, by the rules for literals.
 
     Raises:
@@ -32,7 +32,7 @@ def constant_value(expression: Expression, type: SqlType, dialect: Dialect = KSQ
                 return _struct(expression, type, dialect)
             case _:
                 return literal_as(
-                    compile_value(expression, (), _refuse, dialect)(()), type_of(expression, (), dialect), type
+                    compile_value(expression, (), _refuse, dialect)(()), type_of(expression, (), dialect), type, dialect
                 )
 
 

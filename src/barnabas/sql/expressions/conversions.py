@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import Any
 
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError, SqlError
 from barnabas.sql.expressions.emitter import Code, Emitter
 from barnabas.sql.expressions.type_names import map_type
@@ -41,7 +42,7 @@ def type_of_integer(value: int) -> SqlType:
     return INTEGER if -(2**31) <= value < 2**31 else BIGINT
 
 
-def literal_as(value: Any, source: SqlType, target: SqlType) -> Any:
+def literal_as(value: Any, source: SqlType, target: SqlType, dialect: Dialect) -> Any:
     """Converts a value that is known before any row is. Raises SqlError unless that loses nothing."""
     try:
         if value is None or source == target:
@@ -52,7 +53,7 @@ def literal_as(value: Any, source: SqlType, target: SqlType) -> Any:
             read: Any = text.parse_decimal if source == STRING else exact_decimal if source == DOUBLE else Decimal
             return _exactly(read(value), target)
         if source == STRING or (target == STRING and not is_compound(source)) or widens_to(source, target):
-            return caster(source, target)(value)
+            return caster(source, target, dialect)(value)
     except EvaluationError as error:
         raise SqlError(f"{error}.") from None
     raise SqlError(f"It has the type {source}, which does not convert to {target} without a CAST.")
@@ -111,10 +112,10 @@ def converted(out: Emitter, code: Code, target: SqlType) -> Code:
     if code.type == target:
         return code
     if code.is_literal:
-        return out.literal(target, literal_as(code.value, code.type, target))
+        return out.literal(target, literal_as(code.value, code.type, target, out.dialect))
     if code.parts is not None:
         return constructed(out, target, code.parts, code.type)
-    convert = caster(code.type, target)
+    convert = caster(code.type, target, out.dialect)
     return Code(target, code.text, code.guards) if convert is unchanged else out.apply(target, convert, code)
 
 

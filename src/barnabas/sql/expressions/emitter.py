@@ -85,6 +85,8 @@ class Emitter:
         self.deadline: str | None = None
         """Inside a lambda, the variable with the time at which it must end."""
         self._report = report
+        self._raised: list[Exception | None] = [None]
+        """What `report` has raised inside a lambda, on its way through the attempts around it."""
         self._numbers = itertools.count()
 
     def new_name(self, stem: str = "t") -> str:
@@ -121,13 +123,19 @@ class Emitter:
         return Code(code.type, name, (name,))
 
     def attempted(self, line: str, node: Expression, otherwise: str = "pass") -> list[str]:
-        report, in_lambda = self._report, self.deadline is not None
+        report, raised, in_lambda = self._report, self._raised, self.deadline is not None
         text = functools.cache(lambda: to_sql(node))
 
         def failed(error: Exception, row: Any) -> None:
+            if error is raised[0]:
+                raise error
             if in_lambda and isinstance(error, OutOfTime):
                 raise OutOfTime(*error.args)
-            report(error, text(), row)
+            try:
+                report(error, text(), row)
+            except Exception as stop:
+                raised[0] = stop if in_lambda else None
+                raise
 
         return [
             f"try: {line}",

@@ -1,4 +1,4 @@
-"""Comparisons, IN and LIKE. With a null operand LIKE is null, and the others are false."""
+"""Comparisons, IN and LIKE. With a null operand LIKE is null, and the dialect decides about the others."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from barnabas.sql.errors import EvaluationError, SqlError
 from barnabas.sql.expressions.conversions import TIMES, converted, list_type
-from barnabas.sql.expressions.emitter import Code, Emitter, guards_of, present_and
+from barnabas.sql.expressions.emitter import Code, Emitter, any_null, guards_of, present_and
 from barnabas.sql.functions.scalar.regexes import like_matcher
 from barnabas.sql.functions.values import signed
 from barnabas.sql.language.expressions import Expression, Like
@@ -27,11 +27,20 @@ from barnabas.sql.types.casts import caster
 from barnabas.sql.types.coercion import common_type
 
 _OPERATORS = {"=": "==", "<>": "!=", "<": "<", "<=": "<=", ">": ">", ">=": ">="}
+_WITH_NAN = {
+    "=": "({0} == {1} or {0} != {0} and {1} != {1})",
+    "<>": "({0} != {1} and ({0} == {0} or {1} == {1}))",
+    "<": "({0} < {1} or {1} != {1} and {0} == {0})",
+    "<=": "({0} <= {1} or {1} != {1})",
+    ">": "({0} > {1} or {0} != {0} and {1} == {1})",
+    ">=": "({0} >= {1} or {0} != {0})",
+}
+"""NaN equals itself and is larger than all numbers, as in MAX and ARRAY_SORT."""
 
 
 def compared(out: Emitter, operator: str, left: Code, right: Code, node: Expression) -> Code:
     is_distinct = operator not in _OPERATORS
-    if NULL in (left.type, right.type):
+    if NULL in (left.type, right.type) and not out.dialect.propagates_nulls:
         raise SqlError("A comparison cannot have a bare NULL. Use IS NULL or IS NOT NULL.")
     type = _compared_as(left.type, right.type)
     if type is None or (operator in ("<", "<=", ">", ">=") and (is_compound(type) or type == BOOLEAN)):
@@ -39,11 +48,18 @@ def compared(out: Emitter, operator: str, left: Code, right: Code, node: Express
         cure = " FROM_UNIXTIME turns milliseconds, such as ROWTIME, into a TIMESTAMP." if is_rowtime else ""
         raise SqlError(f"The operator {operator} cannot compare {left.type} with {right.type}.{cure}")
     left, right = _comparable(out, left, type, node), _comparable(out, right, type, node)
+    knows_nan = type == DOUBLE and out.dialect.has_standard_values
+    if knows_nan:
+        left, right = out.named(left), out.named(right)
+    if is_distinct and knows_nan:
+        return Code(BOOLEAN, _WITH_NAN["=" if "NOT" in operator else "<>"].format(left.text, right.text))
     if is_distinct:
         return Code(BOOLEAN, f"({left.nullable} {'==' if 'NOT' in operator else '!='} {right.nullable})")
-    if type == BYTES:
+    if type == BYTES and not out.dialect.has_standard_values:
         left, right = out.apply(type, signed, left), out.apply(type, signed, right)
-    return Code(BOOLEAN, present_and(guards_of(left, right), f"{left.text} {_OPERATORS[operator]} {right.text}"))
+    form = _WITH_NAN[operator] if knows_nan else f"({{}} {_OPERATORS[operator]} {{}})"
+    test, guards = form.format(left.text, right.text), guards_of(left, right)
+    return Code(BOOLEAN, test, guards) if out.dialect.propagates_nulls else Code(BOOLEAN, present_and(guards, test))
 
 
 def _compared_as(left: SqlType, right: SqlType) -> SqlType | None:
@@ -59,13 +75,15 @@ def _comparable(out: Emitter, code: Code, type: SqlType, node: Expression) -> Co
     if is_numeric(type) and (type != DOUBLE or code.type == INTEGER):
         return code  # Python compares these exactly as they are
     if code.type == STRING and type in TIMES:
-        return out.attempt(out.apply(type, caster(STRING, type), code), node)
+        return out.attempt(out.apply(type, caster(STRING, type, out.dialect), code), node)
     return converted(out, code, type)
 
 
 def among(out: Emitter, operand: Code, choices: Sequence[Code]) -> Code:
     type = list_type([operand, *choices])
     operand, *choices = (converted(out, code, type) for code in (operand, *choices))
+    if out.dialect.propagates_nulls:
+        return _among_or_null(out, operand, choices)
     if all(choice.is_literal for choice in choices):
         members = out.constant(frozenset(choice.value for choice in choices))
         return Code(BOOLEAN, operand.test(f"{operand.text} in {members}"))
@@ -73,6 +91,22 @@ def among(out: Emitter, operand: Code, choices: Sequence[Code]) -> Code:
         operand = out.named(operand)
         return Code(BOOLEAN, operand.test(f"({' or '.join(f'{operand.text} == {c.nullable}' for c in choices)})"))
     return Code(BOOLEAN, operand.test(f"{operand.text} in [{', '.join(choice.nullable for choice in choices)}]"))
+
+
+def _among_or_null(out: Emitter, operand: Code, choices: Sequence[Code]) -> Code:
+    """A null choice might have been equal, so the result is null unless another is."""
+    if all(choice.is_literal and choice.value == choice.value for choice in choices):
+        values = frozenset(choice.value for choice in choices)
+        found, is_open = f"({operand.text} in {out.constant(values)})", "True" if None in values else ""
+    else:
+        operand, *choices = map(out.named, (operand, *choices))
+        found = f"({operand.text} in [{', '.join(it.text for it in choices)}])"
+        if operand.type == DOUBLE:
+            found = f"({' or '.join(_WITH_NAN['='].format(operand.text, it.text) for it in choices)})"
+        is_open = any_null(guards_of(*choices))
+    if not is_open:
+        return Code(BOOLEAN, found, operand.guards)
+    return out.maybe_null(Code(BOOLEAN, f"({found} or (None if {is_open} else False))", operand.guards))
 
 
 def like(out: Emitter, text: Code, pattern: Code, node: Like) -> Code:

@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from barnabas.sql.dialect import KSQLDB, Dialect
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions.compiler import Compiler
 from barnabas.sql.expressions.emitter import Emitter, Report, Variable
@@ -35,7 +35,7 @@ def variables_for(expressions: Iterable[Expression], columns: Sequence[Field]) -
     return variables, lines
 
 
-def type_of(expression: Expression, columns: Sequence[Field], dialect: Dialect = KSQLDB) -> SqlType:
+def type_of(expression: Expression, columns: Sequence[Field], dialect: Dialect) -> SqlType:
     """Checks an expression, which may call aggregate and table functions. Only a bare NULL has the type NULL.
 
     Raises:
@@ -54,7 +54,7 @@ def _function(source: Source, lines: Iterable[str]) -> Any:
 
 
 def compile_value(
-    expression: Expression, columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB
+    expression: Expression, columns: Sequence[Field], report: Report, dialect: Dialect
 ) -> Callable[[Row], Any]:
     source = Source(report, dialect)
     variables, lines = variables_for([expression], columns)
@@ -64,7 +64,7 @@ def compile_value(
 
 
 def compile_row(
-    expressions: Sequence[Expression], columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB
+    expressions: Sequence[Expression], columns: Sequence[Field], report: Report, dialect: Dialect
 ) -> Callable[[Row], list[Any]]:
     source = Source(report, dialect)
     variables, source.out.lines = variables_for(expressions, columns)
@@ -74,7 +74,7 @@ def compile_row(
 
 
 def compile_filter(
-    expression: Expression, columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB
+    expression: Expression, columns: Sequence[Field], report: Report, dialect: Dialect
 ) -> Callable[[Row], bool]:
     source = Source(report, dialect)
     variables, lines = variables_for([expression], columns)
@@ -90,7 +90,7 @@ class TableFunctions(msgspec.Struct, frozen=True):
 
 
 def compile_table_functions(
-    calls: Sequence[Call], columns: Sequence[Field], report: Report, dialect: Dialect = KSQLDB
+    calls: Sequence[Call], columns: Sequence[Field], report: Report, dialect: Dialect
 ) -> TableFunctions:
     source = Source(report, dialect)
     out = source.out

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
+from barnabas.sql.dialect import STANDARD, Dialect
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.functions import installed, table
 from barnabas.sql.functions.aggregate import collecting, numeric
+from barnabas.sql.functions.ksqldb import aggregates, scalars
 from barnabas.sql.functions.model import Category, Function, Kind
 from barnabas.sql.functions.scalar import (
     binary,
@@ -39,7 +43,7 @@ def _find(name: str) -> Function | None:
     return installed.load(name) if name in installed.entry_points() else None
 
 
-def find_function(name: str) -> Function:
+def find_function(name: str, dialect: Dialect = STANDARD) -> Function:
     """Finds a function, whatever the case of its name.
 
     Raises:
@@ -48,6 +52,10 @@ def find_function(name: str) -> Function:
     function = _find(name)
     if function is None:
         raise SqlError(f"There is no function {name.upper()}.{did_you_mean(name, _names())}")
+    if function.origin == "builtin" and not dialect.has_standard_functions:
+        for variants in (scalars.define, aggregates.define):
+            if function.name in variants:
+                return replace(variants.function(function.name), category=function.category)
     return function
 
 

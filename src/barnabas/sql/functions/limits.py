@@ -13,7 +13,9 @@ _Sized = TypeVar("_Sized", bound=Sized)
 ITEM_SIZE = 16
 """An item of an array or a map counts as this many characters."""
 MAX_COUNTED = 1_000
-"""The most different values that HISTOGRAM and ATTR count."""
+"""In ksqlDB's dialect, the most values that an aggregate keeps unless a setting says otherwise."""
+_MAX_COLLECTED = 10_000
+"""Each result repeats the whole collection, so a group's work grows with the square of its size."""
 
 
 class Limits(msgspec.Struct):
@@ -23,8 +25,9 @@ class Limits(msgspec.Struct):
     """How long the lambdas of one call may run. Loops inside loops would otherwise run for years."""
     regex_seconds: float = 1.0
     regex_length: int = 10_000
-    collect_list: int = 1_000
-    collect_set: int = 1_000
+    collect_list: int | None = None
+    collect_set: int | None = None
+    distinct_values: int = _MAX_COLLECTED
 
 
 LIMITS = Limits()
@@ -34,6 +37,15 @@ LIMITS = Limits()
 def check_size(size: int) -> None:
     if size > LIMITS.value_size:
         raise EvaluationError(f"the result would be larger than the limit of {LIMITS.value_size:,} bytes")
+
+
+def check_count(count: int, limit: int | None, setting: str) -> None:
+    if count > (limit := limit or _MAX_COLLECTED):
+        raise EvaluationError(f"a group has more than {limit:,} values: raise the server's {setting}")
+
+
+def check_distinct(count: int) -> None:
+    check_count(count, LIMITS.distinct_values, "barnabas.sql.distinct.values.limit")
 
 
 def bounded(value: _Sized) -> _Sized:

@@ -111,6 +111,12 @@ class Category:
         for signatures, implementation, options in category._declared[original]:
             self(name, *signatures, **options | {"doc": doc})(implementation)
 
+    def vary(self, category: Category, name: str, change: Callable[[Any], Callable[..., Any]], **changed: Any) -> None:
+        """Declares the signatures that a function has in another category. `change` gets each implementation."""
+        for signatures, implementation, options in category._declared[name]:
+            described = {"doc": implementation.__doc__} | options | changed
+            self(name, *signatures, **described)(change(implementation))
+
     def __contains__(self, name: str) -> bool:
         return name in self._declared
 

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Hashable
 from decimal import Decimal
 from typing import Any
 
 import msgpack
 
+Order = Callable[[Any], Any]
+"""Gives the key by which a value is sorted."""
 _DECIMAL, _LONG_INTEGER = 1, 2
 _SIGNED = bytes(byte ^ 0x80 for byte in range(256))
 
@@ -28,7 +31,16 @@ def signed(data: bytes) -> bytes:
 
 def sort_key(value: Any) -> tuple[bool, Any]:
     """NaN comes after all numbers."""
-    return value != value, signed(value) if isinstance(value, bytes) else value
+    return value != value, value
+
+
+def canonical(value: Any) -> Any:
+    """Equal values pack to equal bytes, whatever the order of a map's entries or the sign of a zero."""
+    if isinstance(value, dict):
+        return [[key, canonical(value[key])] for key in sorted(value, key=repr)]
+    if isinstance(value, float):
+        return value + 0.0 if value == value else math.nan
+    return list(map(canonical, value)) if isinstance(value, list) else value
 
 
 def packer() -> Callable[[Any], bytes]:

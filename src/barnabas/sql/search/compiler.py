@@ -192,9 +192,6 @@ def _assumptions(node: Expression, operands: Mapping[Expression, SqlType]) -> It
     numbers: dict[Expression, SqlType] = dict.fromkeys(strings, _ANY_NUMBER)
     if isinstance(node, tree.In) and numbers and any(map(is_numeric, operands.values())):
         yield numbers  # IN would turn the numbers into text
-    computed = [each for each in operands if isinstance(each, tree.Arithmetic | tree.Sign) and operands[each] == NULL]
-    if computed and isinstance(node, tree.In) and STRING not in operands.values():
-        yield dict.fromkeys(computed, BIGINT)  # a test of arithmetic without a result is null, not false
     yield {}
     is_call = isinstance(node, tree.Call)
     open = {each: type for each, type in operands.items() if _is_open(type) and not (is_call and type == NULL)}

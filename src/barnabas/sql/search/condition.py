@@ -12,6 +12,7 @@ from functools import lru_cache
 from typing import Any, Final
 
 from barnabas.operations.records.where import Decoded, Findings
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.errors import EvaluationError, SqlError, did_you_mean
 from barnabas.sql.expressions import Source, Variable, with_timestamps
 from barnabas.sql.functions.library import CATEGORIES, built_in
@@ -43,7 +44,7 @@ class RecordCondition:
             self._tests.append(_Test(node, zone))
             return tree.ColumnReference(str(len(self._tests) - 1))
 
-        logic, source = tree.rewrite(expression, split), Source(lambda *_: None)
+        logic, source = tree.rewrite(expression, split), Source(lambda *_: None, STANDARD)
         results = {str(n): Variable(f"row({n})", BOOLEAN) for n in range(len(self._tests))}
         lines = [*source.condition("passes", logic, results), "return passes"]
         self._passes: Final = source.build(["def evaluate(row):", *(f" {line}" for line in lines)], "evaluate")
@@ -98,7 +99,7 @@ class _Test:
             self.failures.append(f"{self._text:.150}: {error.message if isinstance(error, SqlError) else error}")
 
     def _compile(self, types: tuple[SqlType, ...]) -> tuple[Callable[[Sequence[Any]], bool | None], set[str]]:
-        source = Source(self._fail)
+        source = Source(self._fail, STANDARD)
         columns = {name: Variable(f"row[{n}]", types[n]) for n, name in enumerate(self._paths)}
         compiler = RecordCompiler(source.out, columns, self._zone)
         code = compiler.code(self._node)
@@ -168,6 +169,11 @@ def _check(node: Expression) -> None:
             raise SqlError(f"Write a nested field as {source}->{name}.", node.position)
         case tree.Subscript(_, tree.IntegerLiteral(0) as index):
             raise SqlError("SQL counts the items of a list from 1.", index.position)
+        case tree.Comparison(operator, left, right) if "DISTINCT" not in operator and tree.NullLiteral() in (
+            left,
+            right,
+        ):
+            raise SqlError("A comparison with NULL finds nothing. Use IS NULL or IS NOT NULL.", node.position)
         case tree.Call(name):  # even looking up an installed function would run its module
             if (function := built_in(name)) is None or function.kind != "scalar":
                 known = {each for it in CATEGORIES if it.kind == "scalar" for each in it.names()} - {name}

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from barnabas.operations.records.json_text import Number, parse_json
 from barnabas.operations.records.where import Decoded, Part
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.errors import SqlError
 from barnabas.sql.types import (
     BIGINT,
@@ -129,5 +130,5 @@ def _array(items: Sequence[tuple[SqlType, Any]]) -> tuple[SqlType, Any]:
         if (wider := common_type(common, own)) is None:
             raise SqlError(f"A list has items of the types {common} and {own}.")
         common = wider
-    casts = {own: caster(own, common) for own in types}
+    casts = {own: caster(own, common, STANDARD) for own in types}
     return ArrayType(common), [None if item is None else casts[own](item) for own, item in items]

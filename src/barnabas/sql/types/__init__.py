@@ -10,7 +10,8 @@ Values are plain Python, and `None` is NULL in every type:
 | ARRAY, MAP | list, dict |
 | STRUCT | a dict that has every field, in the order of the type |
 
-Nobody changes a list or a dict after it has become a value. This folder imports only `sql.errors`.
+Nobody changes a list or a dict after it has become a value. This folder imports only `sql.errors` and
+`sql.dialect`.
 """
 
 from barnabas.sql.types.model import (

@@ -9,6 +9,7 @@ from typing import Any
 
 from barnabas.java.numbers import double_text
 from barnabas.java.times import DAY
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError, SqlError
 from barnabas.sql.types import text
 from barnabas.sql.types.decimals import fitter
@@ -16,7 +17,7 @@ from barnabas.sql.types.inexact import maybe_refuse
 from barnabas.sql.types.model import BYTES, DOUBLE, NULL, STRING, ArrayType, DecimalType, MapType, SqlType, StructType
 
 Convert = Callable[[Any], Any]
-_TOO_LARGE = {bits: f"the result does not fit into {bits} bits: CAST to a wider type" for bits in (32, 64)}
+_FLAGS = {"1": True, "on": True, "0": False, "off": False}
 
 
 def unchanged(value: Any) -> Any:
@@ -31,8 +32,13 @@ def fit_bigint(value: int) -> int:
     return value if -(2**63) <= value < 2**63 else _wrapped(value, 64)
 
 
+def _maybe_too_large(value: float, bits: int) -> None:
+    shown = double_text(value) if isinstance(value, float) else value
+    maybe_refuse(f"{shown} does not fit into {bits} bits: CAST to a wider type")
+
+
 def _wrapped(value: int, bits: int) -> int:
-    maybe_refuse(_TOO_LARGE[bits])
+    _maybe_too_large(value, bits)
     end = 1 << bits - 1
     return (value + end) % (2 * end) - end
 
@@ -42,7 +48,7 @@ def truncate(value: float, bits: int) -> int:
     end = 1 << bits - 1
     if -end - 1 < value < end:
         return int(value)
-    maybe_refuse(_TOO_LARGE[bits])
+    _maybe_too_large(value, bits)
     return 0 if math.isnan(value) else -end if value < 0 else end - 1
 
 
@@ -56,8 +62,20 @@ def _boolean(value: str) -> bool:
     try:
         return text.parse_boolean(value)
     except EvaluationError:
-        maybe_refuse("the text is not true, false, yes or no: compare it, as in flag = '1'")
+        maybe_refuse(f"{value[:100]!r} is not a BOOLEAN: compare it, as in flag = 'x'")
         return False
+
+
+def _flag(value: str) -> bool:
+    flag = _FLAGS.get(value.strip().lower())
+    return _boolean(value) if flag is None else flag
+
+
+def _double(value: str) -> float:
+    number = text.parse_double(value)
+    if math.isinf(number) and "Infinity" not in value:
+        raise EvaluationError(f"{value[:100]!r} does not fit into a DOUBLE")
+    return number
 
 
 _SIMPLE: dict[tuple[str, str], Convert] = {
@@ -86,9 +104,18 @@ _SIMPLE: dict[tuple[str, str], Convert] = {
     ("TIMESTAMP", "DATE"): lambda value: value // DAY,
     ("DATE", "TIMESTAMP"): lambda value: fit_bigint(value * DAY),
 }
+_STANDARD: dict[tuple[str, str], Convert] = _SIMPLE | {
+    ("DECIMAL", "INTEGER"): lambda value: fit_integer(int(value.to_integral_value(ROUND_HALF_UP))),
+    ("DECIMAL", "BIGINT"): lambda value: fit_bigint(int(value.to_integral_value(ROUND_HALF_UP))),
+    ("DOUBLE", "INTEGER"): lambda value: truncate(round(value, 0), 32),
+    ("DOUBLE", "BIGINT"): lambda value: truncate(round(value, 0), 64),
+    ("DOUBLE", "DECIMAL"): exact_decimal,
+    ("STRING", "BOOLEAN"): _flag,
+    ("STRING", "DOUBLE"): _double,
+}
 
 
-def caster(source: SqlType, target: SqlType) -> Convert:
+def caster(source: SqlType, target: SqlType, dialect: Dialect) -> Convert:
     """Makes the function that casts a value that is not null. It raises EvaluationError if the value does not fit.
 
     Raises:
@@ -97,22 +124,23 @@ def caster(source: SqlType, target: SqlType) -> Convert:
     if source in (target, NULL):
         return unchanged
     if target == STRING and source != BYTES:
-        return text.writer(source)
+        return text.writer(source, exact_times=dialect.has_standard_values)
     match source, target:
         case ArrayType(), ArrayType():
-            item = _nullable(source.item, target.item)
+            item = _nullable(source.item, target.item, dialect)
             return unchanged if item is unchanged else lambda items: list(map(item, items))
         case MapType(), MapType():
-            key, value = _nullable(source.key, target.key), _nullable(source.value, target.value)
+            key, value = _nullable(source.key, target.key, dialect), _nullable(source.value, target.value, dialect)
             return lambda entries: {key(k): value(v) for k, v in entries.items()}
         case StructType(), StructType():
             fields = [
-                (field.name, _nullable(source.type_of(field.name) or NULL, field.type)) for field in target.fields
+                (field.name, _nullable(source.type_of(field.name) or NULL, field.type, dialect))
+                for field in target.fields
             ]
             return lambda struct: {name: convert(struct.get(name)) for name, convert in fields}
-    if source == DOUBLE and isinstance(target, DecimalType):
+    if source == DOUBLE and isinstance(target, DecimalType) and not dialect.has_standard_values:
         return _from_double(target)
-    simple = _SIMPLE.get((source.kind, target.kind))
+    simple = (_STANDARD if dialect.has_standard_values else _SIMPLE).get((source.kind, target.kind))
     if simple is None:
         raise SqlError(f"There is no cast from {source} to {target}.")
     if isinstance(target, DecimalType):
@@ -127,6 +155,6 @@ def _from_double(target: DecimalType) -> Convert:
     return lambda value: fit(digits.create_decimal_from_float(value))
 
 
-def _nullable(source: SqlType, target: SqlType) -> Convert:
-    convert = caster(source, target)
+def _nullable(source: SqlType, target: SqlType, dialect: Dialect) -> Convert:
+    convert = caster(source, target, dialect)
     return unchanged if convert is unchanged else lambda value: None if value is None else convert(value)

@@ -6,6 +6,7 @@ import decimal
 from collections.abc import Callable
 from decimal import Decimal
 
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.types.model import BIGINT, INTEGER, MAX_PRECISION, DecimalType, SqlType
 
@@ -34,7 +35,7 @@ def widest(left: DecimalType, right: DecimalType) -> DecimalType:
     return DecimalType(max(left.precision - left.scale, right.precision - right.scale) + scale, scale)
 
 
-def result_type(operator: str, left: DecimalType, right: DecimalType) -> DecimalType:
+def result_type(operator: str, left: DecimalType, right: DecimalType, dialect: Dialect) -> DecimalType:
     """The type of `left operator right`, for one of + - * / %."""
     left_whole, right_whole = left.precision - left.scale, right.precision - right.scale
     scale = max(left.scale, right.scale)
@@ -42,7 +43,7 @@ def result_type(operator: str, left: DecimalType, right: DecimalType) -> Decimal
         case "*":
             return DecimalType(left.precision + right.precision + 1, left.scale + right.scale)
         case "/":
-            scale = max(6, left.scale + right.precision + 1)
+            scale = max(16 if dialect.has_standard_values else 6, left.scale + right.precision + 1)
             return DecimalType(left_whole + right.scale + scale, scale)
         case "%":
             return DecimalType(max(1, min(left_whole, right_whole) + scale), scale)

@@ -135,28 +135,33 @@ _WRITERS: dict[str, Callable[[Any], str]] = {
 }
 
 
-def writer(type: SqlType) -> Callable[[Any], str]:
-    """Makes the function that writes a value of this type as `CAST(... AS STRING)` does. The value is not null."""
+def writer(type: SqlType, *, exact_times: bool = False) -> Callable[[Any], str]:
+    """Makes the function that writes a value of this type as `CAST(... AS STRING)` does. The value is not null.
+
+    With `exact_times` a TIME keeps its milliseconds, and always shows its seconds.
+    """
     match type:
         case ArrayType():
-            item = nullable_writer(type.item)
+            item = nullable_writer(type.item, exact_times=exact_times)
             return lambda items: f"[{', '.join(map(item, items))}]"
         case MapType():
-            key, value = nullable_writer(type.key), nullable_writer(type.value)
+            key, value = (nullable_writer(it, exact_times=exact_times) for it in (type.key, type.value))
             return lambda entries: "{" + ", ".join(f"{key(k)}={value(v)}" for k, v in in_hash_order(entries)) + "}"
         case StructType():
-            fields = [(field.name, writer(field.type)) for field in type.fields]
+            fields = [(field.name, writer(field.type, exact_times=exact_times)) for field in type.fields]
             return lambda row: (
                 "Struct{"
                 + ",".join(f"{name}={write(row[name])}" for name, write in fields if row[name] is not None)
                 + "}"
             )
+        case _ if exact_times and type.kind == "TIME":
+            return lambda millis: format_time(millis) + ("" if millis % 60_000 else ":00")
         case _:
             return _WRITERS.get(type.kind, str)
 
 
-def nullable_writer(type: SqlType) -> Callable[[Any], str]:
-    write = writer(type)
+def nullable_writer(type: SqlType, *, exact_times: bool = False) -> Callable[[Any], str]:
+    write = writer(type, exact_times=exact_times)
     return lambda value: "null" if value is None else write(value)
 
 

@@ -5,16 +5,19 @@ import math
 import statistics
 from collections import Counter
 from decimal import Decimal
+from functools import partial, reduce
 from random import Random
 
 import pytest
 
+from barnabas.sql.dialect import DIALECTS, KSQLDB, STANDARD
+from barnabas.sql.errors import EvaluationError
 from barnabas.sql.expressions import compile_aggregates
 from barnabas.sql.functions import LIMITS
 from barnabas.sql.functions.library import CATEGORIES
 from barnabas.sql.language.parser import parse_expression
 from barnabas.sql.types.inexact import inexact_results
-from tests.unit.sql.expressions.evaluating import aggregates, columns_of
+from tests.unit.sql.expressions.evaluating import aggregates, columns_of, stop, typed
 
 DECLARED = "n INT, x DOUBLE, m DECIMAL(9, 1), s STRING, a ARRAY<INT>"
 
@@ -61,6 +64,19 @@ PLAIN = {
         for row in sorted((row for row in rows if row[0] is not None), key=lambda row: -row[0])[:2]
     ],
 }
+
+
+def or_null(sql, values):
+    return lambda rows: PLAIN[sql](rows) if values(rows) else None
+
+
+PLAIN_IN_STANDARD = PLAIN | {
+    **{sql: or_null(sql, partial(present, at="nxm".index(sql[4]))) for sql in PLAIN if sql[:4] in ("SUM(", "AVG(")},
+    "SUM_LIST(a)": or_null("SUM_LIST(a)", lambda rows: [it for items in present(rows, 4) for it in items if it]),
+    "STDDEV_SAMP(n)": lambda rows: statistics.stdev(present(rows)) if len(present(rows)) > 1 else None,
+    "STDDEV_SAMPLE(x)": or_null("STDDEV_SAMPLE(x)", lambda rows: present(rows, 1)[1:]),
+    "CORRELATION(n, x)": or_null("CORRELATION(n, x)", lambda rows: not math.isnan(correlation(rows))),
+}
 STREAMS_ONLY = {"MIN", "MAX", "COUNT_DISTINCT", "COLLECT_SET", "TOPK", "TOPKDISTINCT"}
 STREAMS_ONLY |= {"EARLIEST_BY_OFFSET", "LATEST_BY_OFFSET"}
 
@@ -90,12 +106,15 @@ def test_each_aggregate_has_a_plain_twin():
 
 
 @pytest.mark.parametrize("sql", PLAIN)
-def test_an_aggregate_agrees_with_its_plain_twin(sql):
-    functions, random, name = aggregates(sql, DECLARED), Random(sql), sql.partition("(")[0]
+@pytest.mark.parametrize("name_of_dialect", DIALECTS)
+def test_an_aggregate_agrees_with_its_plain_twin(sql, name_of_dialect):
+    dialect = DIALECTS[name_of_dialect]
+    plain = (PLAIN_IN_STANDARD if dialect == STANDARD else PLAIN)[sql]
+    functions, random, name = aggregates(sql, DECLARED, dialect=dialect), Random(sql), sql.partition("(")[0]
     assert functions.cannot_undo == ((name,) if name in STREAMS_ONLY else ())
 
     def check(state, rows):
-        (got,), wanted = functions.results(state), PLAIN[sql](rows)
+        (got,), wanted = functions.results(state), plain(rows)
         assert got == (pytest.approx(wanted, abs=1e-6, nan_ok=True) if isinstance(got, float) else wanted), rows
 
     for _ in range(30):
@@ -116,7 +135,9 @@ def test_sessions_merge_in_the_order_in_which_their_rows_arrived():
 
 def test_stored_states_keep_their_bytes():
     calls = ["COUNT(*)", "SUM(m)", "AVG(n)", "LATEST_BY_OFFSET(s)", "COUNT_DISTINCT(s)"]
-    functions = compile_aggregates(list(map(parse_expression, calls)), columns_of(DECLARED), print, merges=False)
+    functions = compile_aggregates(
+        list(map(parse_expression, calls)), columns_of(DECLARED), print, KSQLDB, merges=False
+    )
     state = folded(functions, [[4, None, Decimal("1.5"), "a", None]])
     assert functions.encode(state).hex() == "9501c70301312e35920104919200a161920191cfbae4c337b5e78d68"
 
@@ -129,7 +150,7 @@ def test_a_sum_that_overflows_comes_back_when_the_row_leaves():
         ("BIGINT", 2**63 - 1, -2),
         ("DECIMAL(2, 0)", Decimal(99), None),
     ):
-        functions = aggregates("SUM(n)", f"n {type}", lambda error, *_: reports.append(str(error)))
+        functions = aggregates("SUM(n)", f"n {type}", lambda error, *_: reports.append(str(error)), KSQLDB)
         assert functions.results(state := folded(functions, [[big], [big]])) == [overflowed]
         assert functions.results(functions.undo(state, [big])) == [big]
     assert reports[0] == "198 does not fit into DECIMAL(2, 0)"
@@ -144,8 +165,8 @@ def test_the_correlation_of_timestamps_keeps_its_digits():
     assert result_of(aggregates("CORRELATION(t, n)", "t BIGINT, n INT"), rows) == -1.0
 
 
-def test_a_distinct_count_is_exact_at_first_and_then_near_in_bounded_space():
-    functions = aggregates("COUNT_DISTINCT(n)", "n INT")
+def test_in_ksqldb_a_distinct_count_is_exact_at_first_and_then_near_in_bounded_space():
+    functions = aggregates("COUNT_DISTINCT(n)", "n INT", dialect=KSQLDB)
     states = []
     for numbers in (range(256), range(3_000), range(2_000, 12_000)):
         state = functions.initial()
@@ -160,12 +181,72 @@ def test_a_distinct_count_is_exact_at_first_and_then_near_in_bounded_space():
     assert len(functions.encode(everything)) < 4200
 
 
-def test_collections_stop_at_their_limits(monkeypatch):
+def test_in_ksqldb_collections_stop_at_their_limits(monkeypatch):
     monkeypatch.setattr(LIMITS, "collect_list", 2)
     monkeypatch.setattr(LIMITS, "collect_set", 3)
     rows = [[5], [5], [6], [7], [8]]
-    assert result_of(aggregates("COLLECT_LIST(n)", "n INT"), rows) == [5, 5]
-    assert result_of(aggregates("COLLECT_SET(n)", "n INT"), rows) == [5, 6, 7]
-    histogram = aggregates("HISTOGRAM(s)", "s STRING")
+    assert result_of(aggregates("COLLECT_LIST(n)", "n INT", dialect=KSQLDB), rows) == [5, 5]
+    assert result_of(aggregates("COLLECT_SET(n)", "n INT", dialect=KSQLDB), rows) == [5, 6, 7]
+    histogram = aggregates("HISTOGRAM(s)", "s STRING", dialect=KSQLDB)
     full = dict.fromkeys(map(str, range(1000)), 1)
     assert histogram.results(folded(histogram, [["new"], ["7"]], [full])) == [full | {"7": 2}]
+
+
+KEEPING = [
+    ("COLLECT_LIST(s)", "collect_list", "ksql.functions.collect_list.limit"),
+    ("COLLECT_SET(s)", "collect_set", "ksql.functions.collect_set.limit"),
+    ("HISTOGRAM(s)", "distinct_values", "barnabas.sql.distinct.values.limit"),
+    ("ATTR(s)", "distinct_values", "barnabas.sql.distinct.values.limit"),
+    ("COUNT_DISTINCT(s)", "distinct_values", "barnabas.sql.distinct.values.limit"),
+]
+
+
+@pytest.mark.parametrize(("sql", "field", "setting"), KEEPING)
+def test_a_group_keeps_all_its_values_or_fails_and_names_the_setting(sql, field, setting, monkeypatch):
+    functions, rows = aggregates(sql, DECLARED), [[None, None, None, str(n), None] for n in range(1500)]
+    state = reduce(functions.add, rows, functions.initial())
+    assert functions.results(state) == [1500 if "DISTINCT" in sql else PLAIN[sql](rows)]
+    monkeypatch.setattr(LIMITS, field, 1500)
+    new, before = [None, None, None, "new", None], copy.deepcopy(state)
+    with pytest.raises(EvaluationError, match=f"more than 1,500 values.*{setting}"):
+        functions.add(state, new)
+    with pytest.raises(EvaluationError, match=setting):
+        functions.merge(state, functions.add(functions.initial(), new))
+    assert state == before
+    assert not functions.limits
+
+
+@pytest.mark.parametrize(("type", "most"), [("BIGINT", 2**63 - 1), ("DOUBLE", 1e308)])
+def test_the_row_that_makes_a_sum_too_large_fails_and_changes_nothing(type, most):
+    calls = list(map(parse_expression, ["COUNT(*)", "SUM(n)"]))
+    functions = compile_aggregates(calls, columns_of(f"n {type}"), stop, STANDARD)
+    state = functions.add(functions.initial(), [most])
+    with pytest.raises(EvaluationError, match="does not fit"):
+        functions.add(state, [most])
+    assert functions.results(state) == [1, most]
+
+
+def test_a_sum_has_room():
+    sums = [typed("SUM(n)", f"n {it}") for it in ("INT", "BIGINT", "DECIMAL(4, 2)", "DECIMAL(38, 9)", "DOUBLE")]
+    assert sums == ["BIGINT", "BIGINT", "DECIMAL(38, 2)", "DECIMAL(48, 9)", "DOUBLE"]
+
+
+@pytest.mark.parametrize("passing", [1e20, math.inf, math.nan])
+@pytest.mark.parametrize(("sql", "wanted"), [("SUM(x)", 0.75), ("AVG(x)", 0.375), ("COLLECT_LIST(x)", [0.25, 0.5])])
+def test_a_double_that_has_left_leaves_no_trace(sql, wanted, passing):
+    functions = aggregates(sql, "x DOUBLE")
+    state = functions.decode(functions.encode(reduce(functions.add, [[0.25], [passing], [0.5]], functions.initial())))
+    assert functions.results(functions.undo(state, [passing])) == [wanted]
+
+
+def test_attr_gives_back_any_value():
+    functions = aggregates("ATTR(v)", "v STRUCT<z ARRAY<MAP<INT, DECIMAL(2, 1)>>, a BYTES>")
+    one, same = ({"Z": [dict.fromkeys(keys, Decimal("0.5")), None], "A": b"a"} for keys in ((1, 2), (2, 1)))
+    assert repr(result_of(functions, [[one], [same]])) == repr(one)
+
+
+def test_stored_states_of_the_standard_dialect_keep_their_bytes():
+    calls = ["SUM(m)", "SUM(x)", "AVG(n)", "STDDEV_SAMP(n)", "ATTR(s)", "COUNT_DISTINCT(s)"]
+    functions = compile_aggregates(list(map(parse_expression, calls)), columns_of(DECLARED), print, STANDARD)
+    state = folded(functions, [[4, 0.5, Decimal("1.5"), "a", None]])
+    assert functions.encode(state).hex() == "@@"

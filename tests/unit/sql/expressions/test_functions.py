@@ -5,12 +5,13 @@ from decimal import Decimal
 
 import pytest
 
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions import compile_table_functions
 from barnabas.sql.functions import LIMITS, find_function
 from barnabas.sql.functions.library import CATEGORIES
 from barnabas.sql.language.parser import parse_expression
-from tests.unit.sql.expressions.evaluating import columns_of, failure, outcome, typed, value
+from tests.unit.sql.expressions.evaluating import columns_of, failure, outcome, rows, typed, value
 
 SCALARS = [category.function(name) for category in CATEGORIES for name in category.names() if category.kind == "scalar"]
 
@@ -24,27 +25,27 @@ def test_the_examples_in_the_manual_are_true(function):
 
 
 EDGES = r"""
-SQRT(-1) -> nan
-EXP(1000) -> inf
-SINH(-1000) -> -inf
-ACOS(2) -> nan
+ksqldb: SQRT(-1) -> nan
+ksqldb: EXP(1000) -> inf
+ksqldb: SINH(-1000) -> -inf
+ksqldb: ACOS(2) -> nan
 COT(-0E0) -> -inf
-LN(0) -> -inf
-LOG(1, 5) -> nan
-LOG(0.5, 0) -> inf
-POWER(0, -1) -> inf
-POWER(-8, 0.5) -> nan
-POWER(-1E300, 3) -> -inf
+ksqldb: LN(0) -> -inf
+ksqldb: LOG(1, 5) -> nan
+ksqldb: LOG(0.5, 0) -> inf
+ksqldb: POWER(0, -1) -> inf
+ksqldb: POWER(-8, 0.5) -> nan
+ksqldb: POWER(-1E300, 3) -> -inf
 ABS(-1234567890123456789012345678901234567890.5) -> Decimal('1234567890123456789012345678901234567890.5')
 SIGN(0E0) -> 0
 CEIL(9.9) -> Decimal('10.0')
 CEIL(-0.5) -> Decimal('0.0')
 CEIL(7) -> 7
-FLOOR(1E0 / 0) -> inf
-ROUND(-2.5) -> Decimal('-2')
+ksqldb: FLOOR(1E0 / 0) -> inf
+ksqldb: ROUND(-2.5) -> Decimal('-2')
 ROUND(-2.51) -> Decimal('-3')
 ROUND(9.9) -> Decimal('10')
-ROUND(0.49999999999999994E0) -> 0
+ksqldb: ROUND(0.49999999999999994E0) -> 0
 ROUND(1.005E0, 2) -> 1.01
 ROUND(-0.4E0, 0) -> 0.0
 ROUND(55.5, -2) -> Decimal('100.0')
@@ -57,9 +58,9 @@ GREATEST(FROM_DAYS(3), '1970-01-06') -> 5
 LEAST(CAST(NULL AS INT), NULL) -> None
 RANDOM() BETWEEN 0 AND 1 -> True
 UNIX_TIMESTAMP() / 86400000 - UNIX_DATE() IN (0, -1) -> True
-CHR(55296) -> None
+ksqldb: CHR(55296) -> None
 CHR('\ud83c\udf75') -> '🍵'
-CHR('75') -> None
+ksqldb: CHR('75') -> None
 CONCAT(NULL, NULL) -> ''
 CONCAT(TO_BYTES('a', 'ascii'), NULL) -> b'a'
 CONCAT_WS(NULL, 'a') -> None
@@ -68,14 +69,14 @@ INSTR('banana', 'an', -3) -> 2
 INSTR('banana', 'an', -2, 2) -> 2
 INSTR('aaa', 'aa', 1, 2) -> 2
 INSTR('banana', '', 1, 2000000000) -> 0
-LPAD('a', 3, '') -> None
+ksqldb: LPAD('a', 3, '') -> None
 RPAD(TO_BYTES('a', 'utf8'), 3, TO_BYTES('-', 'utf8')) -> b'a--'
 MASK_KEEP_RIGHT('ab', 5) -> 'ab'
 MASK_RIGHT('ab', 0) -> 'ab'
 SPLIT('', '') -> ['']
-SUBSTRING('abc', 0, 2) -> 'ab'
-SUBSTRING('abc', -9, 1) -> 'a'
-SUBSTRING('abc', 2, -1) -> ''
+ksqldb: SUBSTRING('abc', 0, 2) -> 'ab'
+ksqldb: SUBSTRING('abc', -9, 1) -> 'a'
+ksqldb: SUBSTRING('abc', 2, -1) -> ''
 SUBSTRING('abc', 2, NULL) -> None
 REGEXP_EXTRACT('\w+', 'été') -> 't'
 REGEXP_EXTRACT('\p{L}+', 'été') -> 'été'
@@ -83,18 +84,18 @@ REGEXP_EXTRACT('[\w&&[^a-c]]+', 'abcde') -> 'de'
 REGEXP_EXTRACT('[^\d\s]+', '1 ab') -> 'ab'
 REGEXP_EXTRACT('\Q(?1)\E\056', 'x(?1).') -> '(?1).'
 REGEXP_EXTRACT('(?i)TEA', 'tea') -> 'tea'
-REGEXP_EXTRACT('a', 'a', 1) -> None
+ksqldb: REGEXP_EXTRACT('a', 'a', 1) -> None
 REGEXP_EXTRACT_ALL('a|(b)', 'ab', 1) -> [None, 'b']
 REGEXP_EXTRACT_ALL('|a', 'a') -> ['', '']
 REGEXP_REPLACE('ab', '(?<first>a)', '${first}$12\$') -> 'aa2$b'
 REGEXP_REPLACE('abc', 'b*', '-') -> '-a--c-'
 REGEXP_SPLIT_TO_ARRAY(',a', ',') -> ['', 'a']
 REGEXP_SPLIT_TO_ARRAY('ab', '') -> ['a', 'b']
-TO_BYTES('é', 'ascii') -> b'?'
+ksqldb: TO_BYTES('é', 'ascii') -> b'?'
 TO_BYTES('YQ', 'base64') -> b'a'
 ENCODE('0xa', 'hex', 'base64') -> 'Cg=='
 LEN(UUID()) -> 36
-EXTRACTJSONFIELD('{"a": null}', '$.a') -> 'null'
+ksqldb: EXTRACTJSONFIELD('{"a": null}', '$.a') -> 'null'
 EXTRACTJSONFIELD('{"a\"": {"b": 2}}', '$["a\""][b]') -> '2'
 EXTRACTJSONFIELD('[[1e3]]', '$[0][0]') -> '1e3'
 EXTRACTJSONFIELD('[5]', '$[-1]') -> None
@@ -110,7 +111,7 @@ JSON_KEYS('[]') -> None
 JSON_CONCAT('1', NULL) -> None
 TO_JSON_STRING(NULL) -> 'null'
 TO_JSON_STRING(MAP(1 := FROM_UNIXTIME(5), 2 := NULL)) -> '{"1":"1970-01-01T00:00:00.005","2":null}'
-TO_JSON_STRING(ARRAY[1E10, 0E0 / 0]) -> '[1.0E10,"NaN"]'
+ksqldb: TO_JSON_STRING(ARRAY[1E10, 0E0 / 0]) -> '[1.0E10,"NaN"]'
 URL_EXTRACT_HOST('http://jo@[::1]:80/') -> '[::1]'
 URL_EXTRACT_HOST('shop.example') -> None
 URL_EXTRACT_PATH('http://a b/') -> None
@@ -122,12 +123,12 @@ DATESUB(HOURS, 1, FROM_DAYS(0)) -> -1
 CONVERT_TZ('2024-03-31T02:30', 'Europe/Oslo', 'UTC') = '2024-03-31T01:30' -> True
 ARRAY_CONCAT(NULL, ARRAY[1]) -> [1]
 ARRAY_CONCAT(ARRAY[1], ARRAY[2.5]) -> [Decimal('1.0'), Decimal('2.5')]
-ARRAY_CONTAINS(NULL, 1) -> False
+ksqldb: ARRAY_CONTAINS(NULL, 1) -> False
 ARRAY_DISTINCT(ARRAY[MAP('a' := 1, 'b' := 2), MAP('b' := 2, 'a' := 1)]) = ARRAY[MAP('a' := 1, 'b' := 2)] -> True
 ARRAY_UNION(ARRAY[1], NULL) -> None
-ARRAY_JOIN(ARRAY[TRUE, FALSE], NULL) -> 'truefalse'
-ARRAY_SORT(ARRAY[0E0 / 0, 2E0, 1E0]) -> [1.0, 2.0, nan]
-SLICE(ARRAY[1, 2], 2, 3) -> None
+ksqldb: ARRAY_JOIN(ARRAY[TRUE, FALSE], NULL) -> 'truefalse'
+ksqldb: ARRAY_SORT(ARRAY[0E0 / 0, 2E0, 1E0]) -> [1.0, 2.0, nan]
+ksqldb: SLICE(ARRAY[1, 2], 2, 3) -> None
 GENERATE_SERIES(3000000000, 3000000001) -> [3000000000, 3000000001]
 MAP_UNION(NULL, MAP('a' := 1)) -> {'a': 1}
 IFNULL(CAST(NULL AS DOUBLE), 0) -> 0.0
@@ -137,17 +138,17 @@ JSON_ARRAY_CONTAINS(NULL, 4) -> None
 TO_JSON_STRING(STRUCT(z := 1, m := MAP('y' := 2, 'x' := 3))) -> '{"M":{"x":3,"y":2},"Z":1}'
 MAP_KEYS(MAP('b' := 1, 'a' := 2)) -> ['a', 'b']
 MAP_VALUES(MAP('b' := 1, 'a' := 2)) -> [2, 1]
-SLICE(ARRAY[1, 2], -1, 2) -> None
+ksqldb: SLICE(ARRAY[1, 2], -1, 2) -> None
 SPLIT_TO_MAP('a=b', '=', '=') -> None
-REGEXP_SPLIT_TO_ARRAY('a,', ',*') -> ['a']
+ksqldb: REGEXP_SPLIT_TO_ARRAY('a,', ',*') -> ['a']
 CHR('\u0074ea') -> 'tea'
 ENCODE('-_8!', 'base64', 'hex') -> 'fbff'
-GREATEST(TO_BYTES('01', 'hex'), TO_BYTES('ff', 'hex')) -> b'\x01'
+ksqldb: GREATEST(TO_BYTES('01', 'hex'), TO_BYTES('ff', 'hex')) -> b'\x01'
 FORMAT_DATE(TRIM('2024-03-09'), 'd MMM') -> '9 Mar'
 FROM_BYTES(TRIM('dGVh'), 'utf8') -> 'tea'
 DATEADD(NULL, 1, FROM_DAYS(0)) -> None
 PARSE_DATE('1970-2-3', 'yyyy-MM-dd') -> 33
-PARSE_DATE('1969-13-32', 'yyyy-MM-dd') -> 31
+ksqldb: PARSE_DATE('1969-13-32', 'yyyy-MM-dd') -> 31
 PARSE_DATE('3February70', 'ddMMMyy') -> 33
 PARSE_DATE('1970-034 00:00', 'yyyy-DDD HH:mm') -> 33
 NULLIF(1, NULL) -> 1
@@ -158,16 +159,31 @@ FILTER(ARRAY[1, NULL], x => x > 0) -> [1]
 REDUCE(ARRAY[0.25, 0.5], CAST(0 AS DECIMAL(4, 2)), (s, x) => s + x) -> Decimal('0.75')
 REDUCE(CAST(NULL AS ARRAY<INT>), 7, (s, x) => s + x) -> 7
 REDUCE(ARRAY[1], CAST(NULL AS INT), (s, x) => x) -> None
+standard: ROUND(-2.5) -> Decimal('-3')
+standard: ROUND(0.49999999999999994E0) -> 0.0
+standard: LPAD('a', 3, '') -> 'a'
+standard: SUBSTRING('abc', 0, 2) -> 'a'
+standard: SUBSTRING('abc', -9, 1) -> ''
+standard: EXTRACTJSONFIELD('{"a": null}', '$.a') -> None
+standard: ARRAY_CONTAINS(NULL, 1) -> None
+standard: ARRAY_JOIN(ARRAY[TRUE, FALSE], NULL) -> None
+standard: SLICE(ARRAY[1, 2], 2, 3) -> [2]
+standard: SLICE(ARRAY[1, 2], -1, 2) -> [1, 2]
+standard: REGEXP_SPLIT_TO_ARRAY('a,', ',*') -> ['a', '']
+standard: GREATEST(TO_BYTES('01', 'hex'), TO_BYTES('ff', 'hex')) -> b'\xff'
+standard: TRANSFORM(ARRAY[1, NULL], x => ABS(x + 1)) -> [2, None]
+standard: TRANSFORM(MAP('a' := 'b', 'c' := NULL), (k, v) => k, (k, v) => UCASE(v)) -> {'a': 'B', 'c': None}
+standard: FILTER(ARRAY['a', NULL], x => x LIKE 'a') -> ['a']
+standard: FILTER(ARRAY[TRUE, NULL], x => x) -> [True]
+standard: GENERATE_SERIES(1, 5, -1) -> []
+standard: TRANSFORM(ARRAY[1, NULL], x => x + 1) -> [2, None]
+standard: GREATEST(1, 3000000000) -> 3000000000
 """
 
 
-def rows(table):
-    return [line.rsplit(" -> ", 1) for line in table.strip().splitlines()]
-
-
-@pytest.mark.parametrize(("sql", "expected"), rows(EDGES))
-def test_edges(sql, expected):
-    assert repr(value(sql)) == expected
+@pytest.mark.parametrize(("sql", "expected", "dialect"), rows(EDGES))
+def test_edges(sql, expected, dialect):
+    assert repr(value(sql, dialect=dialect)) == expected
 
 
 FAILURES = r"""
@@ -180,14 +196,14 @@ FORMAT_TIME('10:00', 'yyyy') -> no date
 PARSE_DATE('2024 10', 'yyyy HH') -> no time of day
 PARSE_TIME('2024 10', 'yyyy HH') -> no date
 STRINGTODATE('2024-03-09!', 'yyyy-MM-dd') -> does not match
-TRANSFORM(ARRAY[1, NULL], x => ABS(x + 1)) -> met NULL
+ksqldb: TRANSFORM(ARRAY[1, NULL], x => ABS(x + 1)) -> met NULL
 TRANSFORM(ARRAY['00', '?'], x => TO_BYTES(x, 'hex')) -> is not hex
-TRANSFORM(MAP('a' := 'b', 'c' := NULL), (k, v) => k, (k, v) => UCASE(v)) -> is NULL
-FILTER(ARRAY['a', NULL], x => x LIKE 'a') -> met NULL
-FILTER(ARRAY[TRUE, NULL], x => x) -> is NULL
+ksqldb: TRANSFORM(MAP('a' := 'b', 'c' := NULL), (k, v) => k, (k, v) => UCASE(v)) -> is NULL
+ksqldb: FILTER(ARRAY['a', NULL], x => x LIKE 'a') -> met NULL
+ksqldb: FILTER(ARRAY[TRUE, NULL], x => x) -> is NULL
 MASK_LEFT('a', -1) -> negative
 REGEXP_REPLACE('a', 'a', '$1') -> no group for $1
-REGEXP_EXTRACT(CONCAT('('), 'a') -> not a regular expression
+ksqldb: REGEXP_EXTRACT(CONCAT('('), 'a') -> not a regular expression
 TO_BYTES('abc', 'hex') -> 'abc' is not hex
 FROM_BYTES(TO_BYTES('a', 'utf8'), 'latin1') -> must be hex
 INT_FROM_BYTES(TO_BYTES('00', 'hex')) -> must be 4 bytes
@@ -197,16 +213,34 @@ EXTRACTJSONFIELD('{}', 'a') -> is not a path
 URL_DECODE_PARAM('50%') -> hexadecimal
 FORMAT_TIMESTAMP(FROM_UNIXTIME(0), 'HH', '../../etc/passwd') -> is not a time zone
 ARRAY_SORT(ARRAY[1], 'up') -> ASC or DESC
-GENERATE_SERIES(1, 5, -1) -> do not lead
-TRANSFORM(ARRAY[1, NULL], x => x + 1) -> met NULL
+ksqldb: GENERATE_SERIES(1, 5, -1) -> do not lead
+ksqldb: TRANSFORM(ARRAY[1, NULL], x => x + 1) -> met NULL
 TRANSFORM(ARRAY[1, 0], x => 1 / x) -> division by zero
 TRANSFORM(MAP('a' := 1, 'A' := 2), (k, v) => UCASE(k), (k, v) => v) -> same key
+standard: SQRT(-1) -> it has no result for -1.0
+standard: EXP(1000) -> it has no result for 1000.0
+standard: SINH(-1000) -> it has no result for -1000.0
+standard: ACOS(2) -> it has no result for 2.0
+standard: LN(0) -> it has no result for 0.0
+standard: LOG(1, 5) -> it has no result for 1.0 and 5.0
+standard: LOG(0.5, 0) -> it has no result for 0.5 and 0.0
+standard: POWER(0, -1) -> it has no result for 0.0 and -1.0
+standard: POWER(-8, 0.5) -> it has no result for -8.0 and 0.5
+standard: POWER(-1E300, 3) -> it has no result for -1.0E300 and 3.0
+standard: FLOOR(1E0 / 0) -> division by zero
+standard: CHR(55296) -> 55296 is not a character's number
+standard: CHR('75') -> '75' is not an escape of a character
+standard: SUBSTRING('abc', 2, -1) -> the length must not be negative, but is -1
+standard: TO_BYTES('é', 'ascii') -> 'é' is not ascii
+standard: TO_JSON_STRING(ARRAY[1E10, 0E0 / 0]) -> division by zero
+standard: ARRAY_SORT(ARRAY[0E0 / 0, 2E0, 1E0]) -> division by zero
+standard: PARSE_DATE('1969-13-32', 'yyyy-MM-dd') -> '1969-13-32' is not a date or time in 'yyyy-MM-dd'
 """
 
 
-@pytest.mark.parametrize(("sql", "cause"), rows(FAILURES))
-def test_a_call_that_fails_gives_null_and_one_report(sql, cause):
-    assert cause in failure(sql)
+@pytest.mark.parametrize(("sql", "cause", "dialect"), rows(FAILURES))
+def test_a_call_that_fails_gives_null_and_one_report(sql, cause, dialect):
+    assert cause in failure(sql, dialect=dialect)
 
 
 REFUSALS = r"""
@@ -218,7 +252,7 @@ COALESCE() -> does not take ()
 COALESCE(1, 'a') -> does not take (INTEGER, STRING)
 COALESCE(NULL, NULL) -> bare NULL
 ENTRIES(NULL, TRUE) -> bare NULL
-GREATEST(1, 3000000000) -> mix BIGINT and INTEGER
+ksqldb: GREATEST(1, 3000000000) -> mix BIGINT and INTEGER
 ARRAY_MAX(ARRAY[ARRAY[1]]) -> does not take
 FORMAT_DATE('soon', 'yyyy') -> 'soon' is not a DATE
 REGEXP_EXTRACT('(', 'a') -> not a regular expression
@@ -236,13 +270,15 @@ TRANSFORM(ARRAY[1], x => SUM(x)) -> cannot be here
 MAX(TRUE) -> No BOOLEAN is larger
 TOPK(1, 0) -> between 1 and
 TOPK(1, 1 + 1) -> k CONSTANT INTEGER
+standard: REGEXP_EXTRACT('a', 'a', 1) -> the pattern has no group 1.
+standard: REGEXP_EXTRACT(CONCAT('('), 'a') -> the pattern comes first, and the text second. If t
 """
 
 
-@pytest.mark.parametrize(("sql", "message"), rows(REFUSALS))
-def test_a_call_that_cannot_work_is_refused(sql, message):
+@pytest.mark.parametrize(("sql", "message", "dialect"), rows(REFUSALS))
+def test_a_call_that_cannot_work_is_refused(sql, message, dialect):
     with pytest.raises(SqlError, match=re.escape(message)):
-        typed(sql)
+        typed(sql, dialect=dialect)
 
 
 @pytest.mark.parametrize(
@@ -296,7 +332,9 @@ def test_like_takes_no_time_for_a_pattern_with_many_wildcards():
 def exploded(*calls, row):
     reports = []
     columns = columns_of("a ARRAY<INT>, b ARRAY<DECIMAL(2, 1)>")
-    functions = compile_table_functions(list(map(parse_expression, calls)), columns, lambda *one: reports.append(one))
+    functions = compile_table_functions(
+        list(map(parse_expression, calls)), columns, lambda *one: reports.append(one), STANDARD
+    )
     return list(functions.rows(row)), [str(error) for error, _, _ in reports]
 
 

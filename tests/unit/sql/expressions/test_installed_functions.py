@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions import compile_table_functions
 from barnabas.sql.functions import LIMITS, all_functions, find_function, function_kind, installed
@@ -93,7 +94,9 @@ def test_a_generator_is_a_table_function(monkeypatch):
     monkeypatch.setattr(LIMITS, "value_size", 1000)
     reports = []
     calls = [parse_expression("WORDS(s)"), parse_expression("ENDLESS()")]
-    functions = compile_table_functions(calls, columns_of("s STRING"), lambda error, *_: reports.append(str(error)))
+    functions = compile_table_functions(
+        calls, columns_of("s STRING"), lambda error, *_: reports.append(str(error)), STANDARD
+    )
     assert function_kind("words") == "table"
     assert list(functions.rows(["Green tea"])) == [("green", None), ("tea", None)]
     assert reports == ["the result would be larger than the limit of 1,000 bytes"]

@@ -9,17 +9,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.java.numbers import double_text
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.errors import Position, SqlError
 from barnabas.sql.expressions import Source, Variable, compile_row, compile_value, constant_value, resolve_type
 from barnabas.sql.language import expressions as tree
 from barnabas.sql.language.parser import parse_expression, parse_type
 from barnabas.sql.types import INTEGER, STRING, Field, SqlType, StructType, text
-from tests.unit.sql.expressions.evaluating import columns_of, failure, outcome, typed, value
-
-
-def rows(table):
-    return [line.rsplit(" -> ", 1) for line in table.strip().splitlines()]
-
+from tests.unit.sql.expressions.evaluating import columns_of, failure, outcome, rows, typed, value
 
 VALUES = r"""
 CAST(1E7 AS STRING) -> '1.0E7'
@@ -31,7 +27,7 @@ CAST(MAP('a' := TRUE) AS STRING) -> '{a=true}'
 CAST(STRUCT(a := 1, b := CAST(NULL AS INT), c := 'x') AS STRING) -> 'Struct{A=1,C=x}'
 CAST(FROM_UNIXTIME(-1) AS STRING) -> '1969-12-31T23:59:59.999'
 CAST(CAST(FROM_UNIXTIME(-1) AS DATE) AS STRING) -> '1969-12-31'
-CAST(CAST(FROM_UNIXTIME(60000) AS TIME) AS STRING) -> '00:01'
+ksqldb: CAST(CAST(FROM_UNIXTIME(60000) AS TIME) AS STRING) -> '00:01'
 CAST(FROM_DAYS(2) AS TIMESTAMP) -> 172800000
 CAST('1970-01-01T02:00:00.1234+01:00' AS TIMESTAMP) -> 3600123
 CAST('1971' AS TIMESTAMP) -> 31536000000
@@ -58,40 +54,51 @@ MAP('a' := ARRAY[1]) IN (MAP('a' := ARRAY['1'])) -> True
 STRUCT(a := 1) = STRUCT(a := 1.0) -> True
 FROM_UNIXTIME(86400000) = FROM_DAYS(1) -> True
 FROM_UNIXTIME(5) BETWEEN '1970' AND CONCAT('1970-01-02') -> True
-TO_BYTES('7f', 'hex') > TO_BYTES('80', 'hex') -> True
+ksqldb: TO_BYTES('7f', 'hex') > TO_BYTES('80', 'hex') -> True
 1 IS DISTINCT FROM CAST(NULL AS INT) -> True
 CASE 2 WHEN 1 THEN 'one' WHEN 2.0 THEN 'two' END -> 'two'
 CASE WHEN FALSE THEN 1 END -> None
 '5%' LIKE '_!%' ESCAPE '!' -> True
 '50' LIKE '_!%' ESCAPE '!' -> False
-CAST(NULL AS STRING) + '!' -> 'null!'
+ksqldb: CAST(NULL AS STRING) + '!' -> 'null!'
 CAST(NULL AS STRING) NOT LIKE 'a%' -> None
-NOT CAST(NULL AS INT) > 5 -> True
+ksqldb: NOT CAST(NULL AS INT) > 5 -> True
 NOT CAST(NULL AS INT) * 2 > 5 -> None
 CAST(' Ye' AS BOOLEAN) -> True
-CAST('2.5f' AS DOUBLE) -> 2.5
+ksqldb: CAST('2.5f' AS DOUBLE) -> 2.5
 CAST('dGVh' AS BYTES) -> b'tea'
-CAST(0.1E0 AS DECIMAL(21, 20)) -> Decimal('0.10000000000000000555')
-CAST(CAST('09:30:05.250' AS TIME) AS VARCHAR(3)) -> '09:30:05'
+ksqldb: CAST(0.1E0 AS DECIMAL(21, 20)) -> Decimal('0.10000000000000000555')
+ksqldb: CAST(CAST('09:30:05.250' AS TIME) AS VARCHAR(3)) -> '09:30:05'
 CAST(ARRAY['4'] AS INT ARRAY) -> [4]
 ARRAY[1, '3e1'] -> [Decimal('1'), Decimal('30')]
 DECIMAL '2e1' -> Decimal('20')
-1.0000 / 0.5 -> Decimal('2.0000000')
-1.0 / 3 -> Decimal('0.333333333333')
+ksqldb: 1.0000 / 0.5 -> Decimal('2.0000000')
+ksqldb: 1.0 / 3 -> Decimal('0.333333333333')
 FALSE AND 1 / 0 = 1 -> False
 CASE WHEN TRUE THEN 1 ELSE 1 / 0 END -> 1
+standard: CAST(CAST(FROM_UNIXTIME(60000) AS TIME) AS STRING) -> '00:01:00'
+standard: TO_BYTES('7f', 'hex') > TO_BYTES('80', 'hex') -> False
+standard: CAST(NULL AS STRING) + '!' -> None
+standard: NOT CAST(NULL AS INT) > 5 -> None
+standard: CAST(0.1E0 AS DECIMAL(21, 20)) -> Decimal('0.10000000000000000000')
+standard: CAST(CAST('09:30:05.250' AS TIME) AS VARCHAR(3)) -> '09:30:05.250'
+standard: 1.0000 / 0.5 -> Decimal('2.0000000000000000')
+standard: 1.0 / 3 -> Decimal('0.3333333333333333')
+standard: CAST('NaN' AS DOUBLE) -> nan
+standard: NULL + 1 -> None
+standard: 1 = NULL -> None
 """
 
 
-@pytest.mark.parametrize(("sql", "expected"), rows(VALUES))
-def test_values(sql, expected):
-    assert repr(value(sql)) == expected
+@pytest.mark.parametrize(("sql", "expected", "dialect"), rows(VALUES))
+def test_values(sql, expected, dialect):
+    assert repr(value(sql, dialect=dialect)) == expected
 
 
 FAILURES = """
-CAST('NaN' AS DOUBLE) -> is not a finite number
+ksqldb: CAST('NaN' AS DOUBLE) -> is not a finite number
 CAST('?' AS BYTES) -> is not Base64
-CAST(1E0 / 0 AS DECIMAL(3, 1)) -> does not fit
+ksqldb: CAST(1E0 / 0 AS DECIMAL(3, 1)) -> does not fit
 1 % 0 -> division by zero
 1.0 / 0.0 -> division by zero
 CAST('2147483648' AS INT) -> is not an INTEGER
@@ -102,12 +109,14 @@ CAST('1e999999' AS DECIMAL(3, 1)) -> does not fit
 CAST('2023-02-29' AS DATE) -> has no day 29
 CAST('24:00:00' AS TIME) -> is not a time of day
 CAST(ARRAY['1', 'x'] AS ARRAY<INT>) -> is not an INTEGER
+standard: CAST('2.5f' AS DOUBLE) -> '2.5f' is not a number
+standard: CAST(1E0 / 0 AS DECIMAL(3, 1)) -> division by zero
 """
 
 
-@pytest.mark.parametrize(("sql", "cause"), rows(FAILURES))
-def test_an_operation_that_fails_gives_null_and_one_report(sql, cause):
-    assert cause in failure(sql)
+@pytest.mark.parametrize(("sql", "cause", "dialect"), rows(FAILURES))
+def test_an_operation_that_fails_gives_null_and_one_report(sql, cause, dialect):
+    assert cause in failure(sql, dialect=dialect)
 
 
 REFUSALS = """
@@ -118,10 +127,10 @@ REFUSALS = """
 TRUE < FALSE -> cannot compare
 ARRAY[1] < ARRAY[2] -> cannot compare
 FROM_DAYS(1) = CAST('10:00' AS TIME) -> cannot compare DATE with TIME
-NULL + 1 -> bare NULL
+ksqldb: NULL + 1 -> bare NULL
 DECIMAL 'ten' -> Expected a number
 'a' LIKE 'a!' ESCAPE '!' -> nothing follows
-1 = NULL -> Use IS NULL
+ksqldb: 1 = NULL -> Use IS NULL
 1 AND TRUE -> AND needs a BOOLEAN
 1 LIKE 'a' -> LIKE works on strings
 'a' LIKE 'a' ESCAPE 'ab' -> one character
@@ -147,10 +156,10 @@ CAST(1 AS BIGNIT) -> Did you mean BIGINT?
 """
 
 
-@pytest.mark.parametrize(("sql", "message"), rows(REFUSALS))
-def test_refusals(sql, message):
+@pytest.mark.parametrize(("sql", "message", "dialect"), rows(REFUSALS))
+def test_refusals(sql, message, dialect):
     with pytest.raises(SqlError, match=re.escape(message)):
-        typed(sql)
+        typed(sql, dialect=dialect)
 
 
 def test_a_refusal_points_at_the_part_that_is_wrong():
@@ -164,7 +173,7 @@ def test_only_the_operation_that_fails_becomes_null():
     assert outcome("ARRAY[1, 6 / n, IFNULL(6 / n, 2)]", "n INT", 0)[0] == [1, None, 2]
     reports = []
     expressions = [parse_expression("6 / n"), parse_expression("n + 1")]
-    select = compile_row(expressions, columns_of("n INT"), lambda *report: reports.append(report))
+    select = compile_row(expressions, columns_of("n INT"), lambda *report: reports.append(report), STANDARD)
     assert select((0,)) == [None, 1]
     ((error, sql, row),) = reports
     assert (str(error), sql.strip("()"), row) == ("division by zero", "6 / N", (0,))
@@ -185,7 +194,7 @@ def test_only_the_operation_that_fails_becomes_null():
     ],
 )
 def test_a_constant_takes_the_type_of_its_column(sql, type, expected):
-    assert repr(constant_value(parse_expression(sql), resolve_type(parse_type(type)))) == repr(expected)
+    assert repr(constant_value(parse_expression(sql), resolve_type(parse_type(type)), STANDARD)) == repr(expected)
 
 
 @pytest.mark.parametrize(
@@ -202,7 +211,7 @@ def test_a_constant_takes_the_type_of_its_column(sql, type, expected):
 )
 def test_a_constant_that_would_lose_something_is_refused(sql, type):
     with pytest.raises(SqlError):
-        constant_value(parse_expression(sql), resolve_type(parse_type(type)))
+        constant_value(parse_expression(sql), resolve_type(parse_type(type)), STANDARD)
 
 
 def test_text_from_a_statement_never_reaches_the_source():
@@ -212,7 +221,7 @@ def test_text_from_a_statement_never_reaches_the_source():
     each = tree.Lambda((marked,), tree.Like(tree.LambdaVariable(marked), literal, "'"))
     items = tree.ArrayConstructor((struct, tree.FieldAccess(column, marked), tree.DecimalLiteral("4711.5")))
     variables = {marked: Variable("c", StructType((Field(marked, STRING),)))}
-    source = "\n".join(Source(print).assign("x", tree.Call("FILTER", (items, each)), variables))
+    source = "\n".join(Source(print, STANDARD).assign("x", tree.Call("FILTER", (items, each)), variables))
     assert "def " in source
     assert not re.search("MARK|4711|['\"]", source)
 
@@ -223,7 +232,7 @@ def test_long_and_deep_expressions_compile():
     chain = tree.ColumnReference("P")
     for _ in range(3000):
         chain = tree.Logical("OR", chain, tree.ColumnReference("P"))
-    assert compile_value(chain, columns_of("p BOOLEAN"), print)((None,)) is None
+    assert compile_value(chain, columns_of("p BOOLEAN"), print, STANDARD)((None,)) is None
 
 
 def test_branches_deeper_than_python_allows_are_refused():
@@ -231,7 +240,7 @@ def test_branches_deeper_than_python_allows_are_refused():
     for _ in range(90):
         nested = tree.Case((tree.When(tree.BooleanLiteral(True), nested),))
     with pytest.raises(SqlError, match="too many conditions"):
-        compile_value(nested, [Field("N", INTEGER)], print)
+        compile_value(nested, [Field("N", INTEGER)], print, STANDARD)
 
 
 def test_a_type_survives_a_stored_plan():

@@ -1,4 +1,4 @@
-"""Compiled random expressions give what a plain interpreter gives."""
+"""Compiled random expressions give what a plain interpreter of ksqlDB's dialect gives."""
 
 import math
 import os
@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 
+from barnabas.sql.dialect import KSQLDB
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.expressions import compile_filter, compile_value, type_of
 from barnabas.sql.language.parser import parse_expression
@@ -34,13 +35,13 @@ def test_the_compiler_agrees_with_the_interpreter(seed):
         kind = random.choice(list(COLUMNS))
         term = Terms(random).term(kind, random.randint(1, 3))
         expression = parse_expression(term.sql)
-        declared = type_of(expression, columns)
+        declared = type_of(expression, columns, KSQLDB)
         if kind == "DECIMAL":
             assert declared == DecimalType(sum(term.digits), term.digits[1]), term.sql
         else:
             assert declared.kind.startswith(kind), term.sql
-        evaluate = compile_value(expression, columns, expect_only_bad_values)
-        passes = compile_filter(expression, columns, expect_only_bad_values) if kind == "BOOLEAN" else None
+        evaluate = compile_value(expression, columns, expect_only_bad_values, KSQLDB)
+        passes = compile_filter(expression, columns, expect_only_bad_values, KSQLDB) if kind == "BOOLEAN" else None
         for row in rows:
             got, wanted = evaluate(tuple(row.values())), term.run(row)
             results, nulls = results + 1, nulls + (got is None)
@@ -61,7 +62,7 @@ def test_by_default_each_other_result_is_reported():
     rows = [tuple(random_row(random).values()) for _ in range(20)]
     for _ in range(EXPRESSIONS):
         sql = Terms(random).term(random.choice(list(COLUMNS)), 2).sql
-        evaluate = compile_value(parse_expression(sql), columns, lambda *report: reports.append(report))
+        evaluate = compile_value(parse_expression(sql), columns, lambda *report: reports.append(report), KSQLDB)
         for row in rows:
             with inexact_results("ksqldb"):
                 wrapped = evaluate(row)

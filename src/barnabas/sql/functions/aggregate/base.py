@@ -16,6 +16,8 @@ class Aggregator(abc.ABC):
     """Whether `add` and `undo` also see rows in which an argument is null."""
     ordered = False
     """Whether `add` gets a last argument that grows with each row, to order the rows of two sessions that merge."""
+    is_plain_total = False
+    """The state is a number to which `add` adds the value, so generated code needs no call."""
 
     @abc.abstractmethod
     def initial(self) -> Any: ...

@@ -8,12 +8,12 @@ from typing import Any
 
 from barnabas.sql.errors import SqlError
 from barnabas.sql.functions.aggregate.base import Aggregator, Undoable
-from barnabas.sql.functions.limits import LIMITS, MAX_COUNTED
+from barnabas.sql.functions.limits import LIMITS, check_count, check_distinct
 from barnabas.sql.functions.model import Category
 from barnabas.sql.functions.scalar.collections import array_distinct
 from barnabas.sql.functions.scalar.numbers import refuse_booleans
-from barnabas.sql.functions.values import sort_key
-from barnabas.sql.types import ArrayType, Field, SqlType, StructType
+from barnabas.sql.functions.values import Order, canonical, packer, sort_key, unpack
+from barnabas.sql.types import ArrayType, Field, MapType, SqlType, StructType
 
 define = Category("Aggregates that keep values", "aggregate")
 _MAX_KEPT = 100_000
@@ -25,10 +25,16 @@ def _checked(count: int) -> int:
     return count
 
 
+def _position(items: list[Any], value: Any) -> int | None:
+    if value != value:  # NaN, which Python finds equal to nothing
+        return next((at for at, item in enumerate(items) if item != item), None)
+    return items.index(value) if value in items else None
+
+
 @define("COLLECT_LIST", "value T -> ARRAY<T>")
 class CollectList(Undoable):
-    """The values in the order of their arrival, NULL too. It ignores those beyond the first 1,000, or beyond the
-    server's `ksql.functions.collect_list.limit`."""
+    """The values in the order of their arrival, NULL too. It fails beyond 10,000 for a group, or beyond the server's
+    `ksql.functions.collect_list.limit`."""
 
     takes_nulls = True
 
@@ -39,25 +45,21 @@ class CollectList(Undoable):
         return []
 
     def add(self, state: list[Any], *values: Any) -> list[Any]:
-        return [*state, values[0]] if len(state) < LIMITS.collect_list else state
+        return self.merge(state, [values[0]])
 
     def undo(self, state: list[Any], *values: Any) -> list[Any]:
-        if values[0] not in state:
-            return state
-        last = len(state) - 1 - state[::-1].index(values[0])
-        return state[:last] + state[last + 1 :]
+        after = _position(state[::-1], values[0])
+        return state if after is None else state[: -after - 1] + state[len(state) - after :]
 
     def merge(self, earlier: list[Any], later: list[Any]) -> list[Any]:
-        return (earlier + later)[: LIMITS.collect_list]
-
-    def max_kept(self) -> int:
-        return LIMITS.collect_list
+        check_count(len(earlier) + len(later), LIMITS.collect_list, "ksql.functions.collect_list.limit")
+        return earlier + later
 
 
 @define("COLLECT_SET", "value T -> ARRAY<T>")
 class CollectSet(Aggregator):
-    """The different values in the order of their arrival, NULL too. It ignores those beyond the first 1,000, or beyond
-    the server's `ksql.functions.collect_set.limit`."""
+    """The different values in the order of their arrival, NULL too. It fails beyond 10,000 for a group, or beyond the
+    server's `ksql.functions.collect_set.limit`."""
 
     takes_nulls = True
 
@@ -68,29 +70,31 @@ class CollectSet(Aggregator):
         return []
 
     def add(self, state: list[Any], *values: Any) -> list[Any]:
-        return [*state, values[0]] if len(state) < LIMITS.collect_set and values[0] not in state else state
+        return self._checked([*state, values[0]]) if _position(state, values[0]) is None else state
 
     def merge(self, earlier: list[Any], later: list[Any]) -> list[Any]:
-        return array_distinct(earlier + later)[: LIMITS.collect_set]
+        return self._checked(array_distinct(earlier + later)) if earlier and later else earlier or later
 
-    def max_kept(self) -> int:
-        return LIMITS.collect_set
+    def _checked(self, state: list[Any]) -> list[Any]:
+        check_count(len(state), LIMITS.collect_set, "ksql.functions.collect_set.limit")
+        return state
 
 
 @define("HISTOGRAM", "value STRING -> MAP<STRING, BIGINT>")
 class Histogram(Undoable):
-    """How often each value came. It ignores new values while it has 1,000."""
+    """How often each value came. It fails beyond 10,000 different values for a group, or beyond the server's
+    `barnabas.sql.distinct.values.limit`."""
 
     def __init__(self, types: Sequence[SqlType]) -> None:
         pass
 
-    def initial(self) -> dict[str, int]:
+    def initial(self) -> dict[Any, int]:
         return {}
 
-    def add(self, state: dict[str, int], *values: Any) -> dict[str, int]:
+    def add(self, state: dict[Any, int], *values: Any) -> dict[Any, int]:
         return self.merge(state, {values[0]: 1})
 
-    def undo(self, state: dict[str, int], *values: Any) -> dict[str, int]:
+    def undo(self, state: dict[Any, int], *values: Any) -> dict[Any, int]:
         counts = dict(state)
         if counts.get(values[0], 0) > 1:
             counts[values[0]] -= 1
@@ -98,47 +102,45 @@ class Histogram(Undoable):
             counts.pop(values[0], None)
         return counts
 
-    def merge(self, earlier: dict[str, int], later: dict[str, int]) -> dict[str, int]:
-        counts = dict(earlier)
-        for value, count in later.items():
-            if value in counts or len(counts) < MAX_COUNTED:
-                counts[value] = counts.get(value, 0) + count
+    def merge(self, earlier: dict[Any, int], later: dict[Any, int]) -> dict[Any, int]:
+        counts = earlier | later
+        for value in earlier.keys() & later.keys():
+            counts[value] += earlier[value]
+        check_distinct(len(counts))
         return counts
-
-    def max_kept(self) -> int:
-        return MAX_COUNTED
 
 
 @define("ATTR", "value T -> T")
-class Attribute(Undoable):
-    """The value that all rows of the group share, or NULL if they differ."""
+class Attribute(Histogram):
+    """The value that all rows of the group share, or NULL if they differ. It has the limit of HISTOGRAM."""
 
-    # The state is a list of pairs: a value, and how many rows have it.
+    # It counts packed values. A map or a struct comes back from its pairs.
     takes_nulls = True
 
     def __init__(self, types: Sequence[SqlType]) -> None:
-        pass
+        self._type, self._pack = types[0], packer()
 
-    def initial(self) -> list[list[Any]]:
-        return []
+    def add(self, state: dict[Any, int], *values: Any) -> dict[Any, int]:
+        return super().add(state, self._pack(canonical(values[0])))
 
-    def add(self, state: list[list[Any]], *values: Any) -> list[list[Any]]:
-        return self.merge(state, [[values[0], 1]])
+    def undo(self, state: dict[Any, int], *values: Any) -> dict[Any, int]:
+        return super().undo(state, self._pack(canonical(values[0])))
 
-    def undo(self, state: list[list[Any]], *values: Any) -> list[list[Any]]:
-        return self.merge(state, [[values[0], -1]])
+    def result(self, state: dict[Any, int]) -> Any:
+        return _restored(unpack(next(iter(state))), self._type) if len(state) == 1 else None
 
-    def merge(self, earlier: list[list[Any]], later: list[list[Any]]) -> list[list[Any]]:
-        for value, count in later:
-            count += sum(pair[1] for pair in earlier if pair[0] == value)
-            earlier = [pair for pair in earlier if pair[0] != value] + ([[value, count]] if count > 0 else [])
-        return earlier[:MAX_COUNTED]
 
-    def max_kept(self) -> int:
-        return MAX_COUNTED
-
-    def result(self, state: list[list[Any]]) -> Any:
-        return state[0][0] if len(state) == 1 else None
+def _restored(value: Any, type: SqlType) -> Any:
+    match type:
+        case ArrayType(item) if value is not None:
+            return [_restored(it, item) for it in value]
+        case MapType(_, item) if value is not None:
+            return {key: _restored(it, item) for key, it in value}
+        case StructType(fields) if value is not None:
+            values = dict(value)
+            return {field.name: _restored(values[field.name], field.type) for field in fields}
+        case _:
+            return value
 
 
 _BY_OFFSET = (
@@ -190,9 +192,9 @@ class Top(Aggregator):
     """The k largest values, the largest first. With other columns, each item is a struct: the value is its field
     `sort_col`, and the others are `col0`, `col1` and so on. These names are in lower case, so they need backticks."""
 
-    def __init__(self, types: Sequence[SqlType], count: int) -> None:
+    def __init__(self, types: Sequence[SqlType], count: int, *, order: Order = sort_key) -> None:
         refuse_booleans(types)
-        self._count = _checked(count)
+        self._count, self._order = _checked(count), order
 
     def initial(self) -> list[Any]:
         return []
@@ -201,7 +203,7 @@ class Top(Aggregator):
         return self.merge(state, [values[0]])
 
     def merge(self, earlier: list[Any], later: list[Any]) -> list[Any]:
-        return sorted(earlier + later, key=sort_key, reverse=True)[: self._count]
+        return sorted(earlier + later, key=self._order, reverse=True)[: self._count]
 
 
 def _field_names(count: int) -> list[str]:
@@ -216,15 +218,15 @@ def _rows_type(types: Sequence[SqlType]) -> SqlType:
 class TopRows(Top):
     takes_nulls = True
 
-    def __init__(self, types: Sequence[SqlType], count: int) -> None:
-        super().__init__(types, count)
+    def __init__(self, types: Sequence[SqlType], count: int, *, order: Order = sort_key) -> None:
+        super().__init__(types, count, order=order)
         self._names = _field_names(len(types))
 
     def add(self, state: list[Any], *values: Any) -> list[Any]:
         return state if values[0] is None else self.merge(state, [dict(zip(self._names, values, strict=True))])
 
     def merge(self, earlier: list[Any], later: list[Any]) -> list[Any]:
-        return sorted(earlier + later, key=lambda row: sort_key(row["sort_col"]), reverse=True)[: self._count]
+        return sorted(earlier + later, key=lambda row: self._order(row["sort_col"]), reverse=True)[: self._count]
 
 
 @define("TOPKDISTINCT", "value SIMPLE, k CONSTANT INTEGER -> ARRAY<SIMPLE>")

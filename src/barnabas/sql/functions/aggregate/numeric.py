@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-import math
-from collections.abc import Callable, Sequence
+import abc
+from collections.abc import Sequence
 from decimal import Decimal
+from functools import reduce
 from typing import Any
 
 import xxhash
 
 from barnabas.sql.functions.aggregate.base import Aggregator, Undoable
+from barnabas.sql.functions.aggregate.totals import totals_of
+from barnabas.sql.functions.limits import check_distinct
 from barnabas.sql.functions.model import Category
 from barnabas.sql.functions.scalar.numbers import refuse_booleans
-from barnabas.sql.functions.values import packer, signed
-from barnabas.sql.types import BYTES, DOUBLE, INTEGER, ArrayType, DecimalType, SqlType
-from barnabas.sql.types.casts import exact_decimal, fit_bigint, fit_integer, unchanged
-from barnabas.sql.types.decimals import EXACT, fitter
+from barnabas.sql.functions.values import canonical, packer
+from barnabas.sql.types import BIGINT, INTEGER, ArrayType, DecimalType, SqlType
+from barnabas.sql.types.casts import exact_decimal, unchanged
+from barnabas.sql.types.decimals import EXACT
+from barnabas.sql.types.model import MAX_PRECISION
 
 define = Category("Aggregates of numbers", "aggregate")
 
@@ -40,76 +44,65 @@ class Count(Undoable):
         return earlier + later
 
 
-@define("SUM", "value NUMBER -> NUMBER")
-class Sum(Undoable):
-    """The sum of the values, or 0. It has their type, and is NULL while it does not fit.
+def _sum_type(types: Sequence[SqlType]) -> SqlType:
+    type = types[0].item if isinstance(types[0], ArrayType) else types[0]
+    if isinstance(type, DecimalType):
+        return DecimalType(min(max(type.precision + 10, 38), MAX_PRECISION), type.scale)
+    return BIGINT if type == INTEGER else type
 
-    Cast the value to a wider type if the sum may be large.
-    """
+
+@define("SUM", "value NUMBER -> NUMBER", result_type=_sum_type)
+class Sum(Undoable):
+    """The sum of the values, or NULL if there are none. A sum of integers is a BIGINT, and one of decimals has at least
+    38 digits. It fails if it outgrows that."""
+
+    # The state is the count of the values, and their total.
 
     def __init__(self, types: Sequence[SqlType]) -> None:
-        self.type = type = types[0]
-        self.fit: Callable[[Any], Any] = {INTEGER: fit_integer, DOUBLE: unchanged}.get(type, fit_bigint)  # type: ignore[arg-type]
-        self.exact = isinstance(type, DecimalType)
-        if isinstance(type, DecimalType):
-            self.fit = fitter(type)
+        self._totals = totals_of(_sum_type(types))
+        self._plus, self._fit = self._totals.plus, self._totals.fit
 
-    def initial(self) -> Any:
-        return Decimal(0) if self.exact else 0.0 if self.type == DOUBLE else 0
+    def initial(self) -> list[Any]:
+        return [0, self._totals.zero]
 
-    def add(self, state: Any, *values: Any) -> Any:
-        return self.merge(state, values[0])
+    def add(self, state: list[Any], *values: Any) -> list[Any]:
+        total = self._plus(state[1], values[0])
+        self._fit(total)  # a row that makes the sum too large must fail before its state is stored
+        return [state[0] + 1, total]
 
-    def undo(self, state: Any, *values: Any) -> Any:
-        return EXACT.subtract(state, values[0]) if self.exact else state - values[0]
+    def undo(self, state: list[Any], *values: Any) -> list[Any]:
+        return [state[0] - 1, self._totals.minus(state[1], values[0])]
 
-    def merge(self, earlier: Any, later: Any) -> Any:
-        return EXACT.add(earlier, later) if self.exact else earlier + later
+    def merge(self, earlier: list[Any], later: list[Any]) -> list[Any]:
+        total = self._totals.merge(earlier[1], later[1])
+        self._fit(total)
+        return [earlier[0] + later[0], total]
 
-    def result(self, state: Any) -> Any:
-        return self.fit(state)
+    def result(self, state: list[Any]) -> Any:
+        return self._totals.value(state[1]) if state[0] else None
 
 
-@define("SUM_LIST", "values ARRAY<NUMBER> -> NUMBER")
+@define("SUM_LIST", "values ARRAY<NUMBER> -> NUMBER", result_type=_sum_type)
 class SumList(Sum):
     """Like SUM, for all items of an array in each row."""
 
-    def __init__(self, types: Sequence[SqlType]) -> None:
-        assert isinstance(types[0], ArrayType)
-        super().__init__([types[0].item])
-
-    def add(self, state: Any, *values: Any) -> Any:
-        for item in filter(None, values[0]):
-            state = super().add(state, item)
-        return state
-
-    def undo(self, state: Any, *values: Any) -> Any:
-        for item in filter(None, values[0]):
-            state = super().undo(state, item)
-        return state
-
-
-@define("AVG", "value BIGINT -> DOUBLE", "value DOUBLE -> DOUBLE")
-class Average(Undoable):
-    """The mean of the values, or 0 if there are none."""
-
-    def __init__(self, types: Sequence[SqlType]) -> None:
-        pass
-
-    def initial(self) -> list[Any]:
-        return [0, 0]
-
     def add(self, state: list[Any], *values: Any) -> list[Any]:
-        return [state[0] + 1, state[1] + values[0]]
+        return reduce(super().add, (it for it in values[0] if it is not None), state)
 
     def undo(self, state: list[Any], *values: Any) -> list[Any]:
-        return [state[0] - 1, state[1] - values[0]] if state[0] > 1 else self.initial()
+        return reduce(super().undo, (it for it in values[0] if it is not None), state)
 
-    def merge(self, earlier: list[Any], later: list[Any]) -> list[Any]:
-        return [earlier[0] + later[0], earlier[1] + later[1]]
 
-    def result(self, state: list[Any]) -> float:
-        return float(state[1] / state[0]) if state[0] else 0.0
+@define("AVG", "value NUMBER -> DOUBLE")
+class Average(Sum):
+    """The mean of the values, or NULL if there are none."""
+
+    def __init__(self, types: Sequence[SqlType]) -> None:
+        super().__init__(types)
+        self._fit = unchanged
+
+    def result(self, state: list[Any]) -> float | None:
+        return self._totals.mean(state[1], state[0]) if state[0] else None
 
 
 @define("MAX", "value SIMPLE -> SIMPLE")
@@ -118,15 +111,12 @@ class Maximum(Aggregator):
 
     def __init__(self, types: Sequence[SqlType]) -> None:
         refuse_booleans(types)
-        self._of_bytes = types[0] == BYTES
 
     def initial(self) -> None:
         return None
 
     def add(self, state: Any, *values: Any) -> Any:
         value = values[0]
-        if self._of_bytes and state is not None:
-            return max(state, value, key=signed)
         return value if state is None or value > state or value != value else state
 
     def merge(self, earlier: Any, later: Any) -> Any:
@@ -139,151 +129,99 @@ class Minimum(Maximum):
 
     def add(self, state: Any, *values: Any) -> Any:
         value = values[0]
-        if self._of_bytes and state is not None:
-            return min(state, value, key=signed)
         return value if state is None or value < state or state != state else state
 
 
-@define("STDDEV_SAMP", "value DOUBLE -> DOUBLE")
-class Variance(Undoable):
-    """The sample variance, which is the square of STDDEV_SAMPLE, or 0 for fewer than two values."""
-
-    # The state is Welford's: the count, the mean, and the sum of the squared distances from the mean.
+class _Moments(Undoable):
+    """The state is the count, and sums of values and of their products. They are decimals, because with doubles the
+    subtractions would lose every digit for large values that lie close together, such as timestamps."""
 
     def __init__(self, types: Sequence[SqlType]) -> None:
-        pass
+        self._size = len(self._terms(*[Decimal(0)] * len(types)))
 
-    def initial(self) -> list[float]:
-        return [0, 0.0, 0.0]
+    @abc.abstractmethod
+    def _terms(self, *values: Decimal) -> list[Decimal]: ...
 
-    def add(self, state: list[float], *values: Any) -> list[float]:
-        return self.merge(state, [1, values[0], 0.0])
-
-    def undo(self, state: list[float], *values: Any) -> list[float]:
-        return self.merge(state, [-1, values[0], 0.0])
-
-    def merge(self, earlier: list[float], later: list[float]) -> list[float]:
-        count, distance = earlier[0] + later[0], later[1] - earlier[1]
-        if count <= 0:
-            return self.initial()
-        squares = earlier[2] + later[2] + distance * distance * earlier[0] * later[0] / count
-        return [count, earlier[1] + distance * later[0] / count, max(squares, 0.0) if count > 1 else 0.0]
-
-    def result(self, state: list[float]) -> float:
-        return state[2] / (state[0] - 1) if state[0] > 1 else 0.0
-
-
-@define("STDDEV_SAMPLE", "value DOUBLE -> DOUBLE")
-class StandardDeviation(Variance):
-    """The sample standard deviation, or 0 for fewer than two values."""
-
-    def result(self, state: list[float]) -> float:
-        return math.sqrt(super().result(state))
-
-
-@define("CORRELATION", "x DOUBLE, y DOUBLE -> DOUBLE")
-class Correlation(Undoable):
-    """Pearson's coefficient, over the rows that have both values. It is NaN until both x and y have varied."""
-
-    # The state is the count and the sums of x, y, x², y² and xy. They are decimals, because with doubles the
-    # subtractions in `result` would lose every digit for large values that lie close together, such as timestamps.
-
-    def __init__(self, types: Sequence[SqlType]) -> None:
-        pass
+    def _of_row(self, values: Sequence[Any]) -> list[Decimal]:
+        return self._terms(*(exact_decimal(it) if isinstance(it, float) else Decimal(it) for it in values))
 
     def initial(self) -> list[Decimal]:
-        return [Decimal(0)] * 6
+        return [Decimal(0)] * self._size
 
     def add(self, state: list[Decimal], *values: Any) -> list[Decimal]:
-        return self.merge(state, self._terms(*values))
+        return self.merge(state, self._of_row(values))
 
     def undo(self, state: list[Decimal], *values: Any) -> list[Decimal]:
-        return list(map(EXACT.subtract, state, self._terms(*values)))
+        return list(map(EXACT.subtract, state, self._of_row(values)))
 
     def merge(self, earlier: list[Decimal], later: list[Decimal]) -> list[Decimal]:
         return list(map(EXACT.add, earlier, later))
 
-    def _terms(self, *values: float) -> list[Decimal]:
-        x, y = map(exact_decimal, values)
+
+def _spread(count: Decimal, products: Decimal, one: Decimal, other: Decimal) -> Decimal:
+    return EXACT.subtract(EXACT.multiply(count, products), EXACT.multiply(one, other))
+
+
+@define("STDDEV_SAMP", "value NUMBER -> DOUBLE")
+class StandardDeviation(_Moments):
+    """The sample standard deviation, or NULL for fewer than two values."""
+
+    def _terms(self, *values: Decimal) -> list[Decimal]:
+        (x,) = values
+        return [Decimal(1), x, EXACT.multiply(x, x)]
+
+    def result(self, state: list[Decimal]) -> float | None:
+        count, x, xx = state
+        return float((_spread(count, xx, x, x) / (count * (count - 1))).sqrt()) if count > 1 else None
+
+
+define.alias("STDDEV_SAMPLE", define, "STDDEV_SAMP", doc="The same as STDDEV_SAMP.")
+
+
+@define("CORRELATION", "x DOUBLE, y DOUBLE -> DOUBLE")
+class Correlation(_Moments):
+    """Pearson's coefficient, over the rows that have both values. It is NULL until both x and y have varied."""
+
+    def _terms(self, *values: Decimal) -> list[Decimal]:
+        x, y = values
         return [Decimal(1), x, y, EXACT.multiply(x, x), EXACT.multiply(y, y), EXACT.multiply(x, y)]
 
-    def result(self, state: list[Decimal]) -> float:
+    def result(self, state: list[Decimal]) -> float | None:
         count, x, y, xx, yy, xy = state
-        spread_x, spread_y, together = (
-            EXACT.subtract(EXACT.multiply(count, both), EXACT.multiply(one, other))
-            for both, one, other in ((xx, x, x), (yy, y, y), (xy, x, y))
-        )
-        return float(together / (spread_x * spread_y).sqrt()) if spread_x > 0 and spread_y > 0 else math.nan
+        of_x, of_y = _spread(count, xx, x, x), _spread(count, yy, y, y)
+        return float(_spread(count, xy, x, y) / (of_x * of_y).sqrt()) if of_x > 0 and of_y > 0 else None
 
 
-_EXACT_UP_TO = 256
-_REGISTER_BITS = 12
-_REGISTERS = 1 << _REGISTER_BITS
+_HASH_BYTES = 16
 
 
 @define("COUNT_DISTINCT", "value ANY -> BIGINT")
 class CountDistinct(Aggregator):
-    """The number of different values. Above 256 it is an estimate, typically within 2 %, in 4 kB for each group."""
+    """The number of different values. Where `COUNT(DISTINCT value)` does not work, as in session windows, a group may
+    have at most 10,000, or the server's `barnabas.sql.distinct.values.limit`."""
 
-    # The state is the count, and either a list of the values' hashes or the registers of a HyperLogLog as bytes.
+    # The state is the values' hashes in a row. They are too long to collide, also across their borders.
 
     def __init__(self, types: Sequence[SqlType]) -> None:
         self._pack = packer()
 
-    def initial(self) -> list[Any]:
-        return [0, []]
+    def initial(self) -> bytes:
+        return b""
 
-    def add(self, state: list[Any], *values: Any) -> list[Any]:
-        return self._with(state, xxhash.xxh3_64_intdigest(self._pack(_canonical(values[0]))))
+    def add(self, state: bytes, *values: Any) -> bytes:
+        hash = xxhash.xxh3_128_digest(self._pack(canonical(values[0])))
+        return state if hash in state else self._checked(state + hash)
 
-    def _with(self, state: list[Any], hash: int) -> list[Any]:
-        count, seen = state
-        if isinstance(seen, bytes):
-            register, rank = _place(hash)
-            if rank <= seen[register]:
-                return state
-            return _estimated(seen[:register] + bytes([rank]) + seen[register + 1 :], count)
-        if hash in seen:
-            return state
-        return [count + 1, [*seen, hash]] if count < _EXACT_UP_TO else _estimated(_registers([*seen, hash]), count + 1)
+    def merge(self, earlier: bytes, later: bytes) -> bytes:
+        if not (earlier and later):
+            return earlier or later
+        both = earlier + later
+        hashes = dict.fromkeys(both[at : at + _HASH_BYTES] for at in range(0, len(both), _HASH_BYTES))
+        return self._checked(b"".join(hashes))
 
-    def merge(self, earlier: list[Any], later: list[Any]) -> list[Any]:
-        if isinstance(later[1], bytes):
-            return _estimated(bytes(map(max, _registers(earlier[1]), later[1])), max(earlier[0], later[0]))
-        for hash in later[1]:
-            earlier = self._with(earlier, hash)
-        return earlier
+    def _checked(self, state: bytes) -> bytes:
+        check_distinct(self.result(state))
+        return state
 
-    def result(self, state: list[Any]) -> Any:
-        return state[0]
-
-
-def _canonical(value: Any) -> Any:
-    """Equal maps become equal bytes, whatever the order of their entries."""
-    if isinstance(value, dict):
-        return [[key, _canonical(value[key])] for key in sorted(value, key=repr)]
-    return list(map(_canonical, value)) if isinstance(value, list) else value
-
-
-def _place(hash: int) -> tuple[int, int]:
-    return hash % _REGISTERS, 65 - _REGISTER_BITS - (hash >> _REGISTER_BITS).bit_length()
-
-
-def _registers(seen: bytes | list[int]) -> bytes:
-    if isinstance(seen, bytes):
-        return seen
-    registers = bytearray(_REGISTERS)
-    for register, rank in map(_place, seen):
-        registers[register] = max(registers[register], rank)
-    return bytes(registers)
-
-
-def _estimated(registers: bytes, at_least: int) -> list[Any]:
-    harmonic, rank, left = 0.0, 0, _REGISTERS
-    while left:
-        count = registers.count(rank)
-        harmonic, rank, left = harmonic + count / 2**rank, rank + 1, left - count
-    estimate = 0.7213 / (1 + 1.079 / _REGISTERS) * _REGISTERS**2 / harmonic
-    if estimate <= 2.5 * _REGISTERS and (empty := registers.count(0)):
-        estimate = _REGISTERS * math.log(_REGISTERS / empty)
-    return [max(round(estimate), at_least), registers]
+    def result(self, state: bytes) -> int:
+        return len(state) // _HASH_BYTES

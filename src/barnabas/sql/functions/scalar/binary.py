@@ -24,29 +24,29 @@ def _from_base64(text: str) -> bytes:
     return base64.b64decode(digits + "=" * (-len(digits) % 4), validate=True)
 
 
-_ENCODINGS: dict[str, tuple[Callable[[str], bytes], Callable[[bytes], str]]] = {
-    "hex": (binascii.unhexlify, lambda data: data.hex().upper()),
-    "utf8": (lambda text: text.encode(errors="replace"), lambda data: data.decode(errors="replace")),
-    "ascii": (lambda text: text.encode("ascii", "replace"), lambda data: data.decode("ascii", "replace")),
-    "base64": (_from_base64, lambda data: base64.b64encode(data).decode()),
+_ENCODINGS: dict[str, tuple[Callable[[str, str], bytes], Callable[[bytes, str], str]]] = {
+    "hex": (lambda text, _: binascii.unhexlify(text), lambda data, _: data.hex().upper()),
+    "utf8": (lambda text, errors: text.encode(errors=errors), lambda data, errors: data.decode(errors=errors)),
+    "ascii": (lambda text, errors: text.encode("ascii", errors), lambda data, errors: data.decode("ascii", errors)),
+    "base64": (lambda text, _: _from_base64(text), lambda data, _: base64.b64encode(data).decode()),
 }
 
 
-def _encoding(name: str) -> tuple[Callable[[str], bytes], Callable[[bytes], str]]:
+def _encoding(name: str) -> tuple[Callable[[str, str], bytes], Callable[[bytes, str], str]]:
     if name.lower() not in _ENCODINGS:
         raise EvaluationError(f"the encoding must be hex, utf8, ascii or base64, not {name[:100]!r}")
     return _ENCODINGS[name.lower()]
 
 
 @define("TO_BYTES", "text STRING, encoding STRING -> BYTES")
-def to_bytes(text: str, encoding: str) -> bytes:
+def to_bytes(text: str, encoding: str, *, errors: str = "strict") -> bytes:
     """The bytes that a text stands for in the encoding `hex`, `utf8`, `ascii` or `base64`.
 
     TO_BYTES('6869', 'hex') => TO_BYTES('hi', 'utf8')
     """
     decode, _ = _encoding(encoding)
     try:
-        return bounded(decode(text))
+        return bounded(decode(text, errors))
     except EvaluationError:
         raise
     except ValueError:
@@ -54,16 +54,19 @@ def to_bytes(text: str, encoding: str) -> bytes:
 
 
 @define("FROM_BYTES", "data BYTES, encoding STRING -> STRING")
-def from_bytes(data: bytes, encoding: str) -> str:
+def from_bytes(data: bytes, encoding: str, *, errors: str = "strict") -> str:
     """The bytes as a text in the encoding `hex`, `utf8`, `ascii` or `base64`.
 
     FROM_BYTES(TO_BYTES('ok', 'utf8'), 'hex') => '6F6B'
     """
-    return bounded(_encoding(encoding)[1](data))
+    try:
+        return bounded(_encoding(encoding)[1](data, errors))
+    except UnicodeDecodeError:
+        raise EvaluationError(f"{data[:100]!r} is not {encoding}") from None
 
 
 @define("ENCODE", "text STRING, from_encoding STRING, to_encoding STRING -> STRING")
-def encode(text: str, source: str, target: str) -> str:
+def encode(text: str, source: str, target: str, *, errors: str = "strict") -> str:
     """Turns a text from one of the encodings `hex`, `utf8`, `ascii` and `base64` into another.
 
     Hexadecimal input may be written as `0x6f` or as `X'6f'`. Base64 input may have the alphabet for URLs, and
@@ -79,7 +82,7 @@ def encode(text: str, source: str, target: str) -> str:
     elif source.lower() == "base64":
         text = _NO_DIGIT.sub("", text.partition("=")[0].replace("-", "+").replace("_", "/"))
         text = text[:-1] if len(text) % 4 == 1 else text
-    encoded = from_bytes(to_bytes(text, source), target)
+    encoded = from_bytes(to_bytes(text, source, errors=errors), target, errors=errors)
     return encoded.lower() if target.lower() == "hex" else encoded
 
 

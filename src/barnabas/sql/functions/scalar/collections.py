@@ -10,9 +10,9 @@ from barnabas.sql.functions.limits import ITEM_SIZE, check_size
 from barnabas.sql.functions.model import Category
 from barnabas.sql.functions.scalar.numbers import greatest, least
 from barnabas.sql.functions.scalar.strings import joined
-from barnabas.sql.functions.values import hashable, sort_key
+from barnabas.sql.functions.values import Order, hashable, sort_key
 from barnabas.sql.types import NULL, ArrayType, Field, MapType, SqlType, StructType
-from barnabas.sql.types.text import in_hash_order, nullable_writer
+from barnabas.sql.types.text import in_hash_order, writer
 
 define = Category("Arrays and maps")
 _TWO_ARRAYS = "first ARRAY<T>, second ARRAY<T> -> ARRAY<T>"
@@ -32,13 +32,13 @@ def array_concat(first: list[Any] | None, second: list[Any] | None) -> list[Any]
     return first + second
 
 
-@define("ARRAY_CONTAINS", "items ARRAY<T>, wanted T -> BOOLEAN", takes_nulls=True)
-def array_contains(items: list[Any] | None, wanted: Any) -> bool:
-    """Whether the array has this item. It is false for an array that is NULL.
+@define("ARRAY_CONTAINS", "items ARRAY<T>, wanted T -> BOOLEAN")
+def array_contains(items: list[Any], wanted: Any) -> bool:
+    """Whether the array has this item.
 
     ARRAY_CONTAINS(ARRAY['hot', 'iced'], 'iced') => TRUE
     """
-    return items is not None and wanted in items
+    return wanted in items
 
 
 @define("ARRAY_DISTINCT", "items ARRAY<T> -> ARRAY<T>")
@@ -79,33 +79,33 @@ def array_union(first: list[Any], second: list[Any]) -> list[Any]:
     return array_distinct(first + second)
 
 
-@define("ARRAY_JOIN", "items ARRAY<SIMPLE>, [separator STRING] -> STRING", takes_nulls=(False, True), typed=True)
+@define("ARRAY_JOIN", "items ARRAY<SIMPLE>, [separator STRING] -> STRING", typed=True)
 def array_join(types: Sequence[SqlType]) -> Callable[..., str]:
-    """The items as one string, with commas or another separator between them. A NULL separator is an empty one.
+    """The items that are not NULL as one string, with commas or another separator between them.
 
-    ARRAY_JOIN(ARRAY[5, NULL, 6]) => '5,null,6'
+    ARRAY_JOIN(ARRAY[5, NULL, 6]) => '5,6'
     ARRAY_JOIN(ARRAY['x', 'y'], ' & ') => 'x & y'
     """
-    write = nullable_writer(types[0].item if isinstance(types[0], ArrayType) else NULL)
-    return lambda items, separator=",": joined(separator or "", list(map(write, items)))
+    write = writer(types[0].item if isinstance(types[0], ArrayType) else NULL, exact_times=True)
+    return lambda items, separator=",": joined(separator, [write(it) for it in items if it is not None])
 
 
 @define("ARRAY_MAX", "items ARRAY<SIMPLE> -> SIMPLE")
-def array_max(items: list[Any]) -> Any:
+def array_max(items: list[Any], *, order: Order = sort_key) -> Any:
     """The largest item that is not NULL.
 
     ARRAY_MAX(ARRAY[5, NULL, 6]) => 6
     """
-    return greatest(*items)
+    return greatest(*items, order=order)
 
 
 @define("ARRAY_MIN", "items ARRAY<SIMPLE> -> SIMPLE")
-def array_min(items: list[Any]) -> Any:
+def array_min(items: list[Any], *, order: Order = sort_key) -> Any:
     """The smallest item that is not NULL.
 
     ARRAY_MIN(ARRAY['fig', NULL, 'Pear']) => 'Pear'
     """
-    return least(*items)
+    return least(*items, order=order)
 
 
 @define("ARRAY_REMOVE", "items ARRAY<T>, unwanted T -> ARRAY<T>", takes_nulls=(False, True))
@@ -118,29 +118,25 @@ def array_remove(items: list[Any], unwanted: Any) -> list[Any]:
 
 
 @define("ARRAY_SORT", "items ARRAY<SIMPLE>, [direction STRING] -> ARRAY<SIMPLE>")
-def array_sort(items: list[Any], direction: str = "ASC") -> list[Any]:
+def array_sort(items: list[Any], direction: str = "ASC", *, order: Order = sort_key) -> list[Any]:
     """Sorts the items in the direction `ASC` or `DESC`. NULL comes last in both.
 
     ARRAY_SORT(ARRAY[5, NULL, 6], 'DESC') => ARRAY[6, 5, NULL]
     """
     if direction.upper() not in ("ASC", "ASCENDING", "DESC", "DESCENDING"):
         raise EvaluationError("the direction must be ASC or DESC")
-    present = sorted((item for item in items if item is not None), key=sort_key, reverse=direction[0] in "dD")
+    present = sorted((item for item in items if item is not None), key=order, reverse=direction[0] in "dD")
     return present + [None] * (len(items) - len(present))
 
 
 @define("SLICE", "items ARRAY<T>, first INTEGER, last INTEGER -> ARRAY<T>", takes_nulls=(False, True, True))
-def slice_of(items: list[Any], first: int | None, last: int | None) -> list[Any] | None:
+def slice_of(items: list[Any], first: int | None, last: int | None) -> list[Any]:
     """The items from one position to another, both included. A NULL position is the array's end on that side.
 
-    The result is NULL if a position is outside the array.
-
     SLICE(ARRAY[5, 6, 7, 8], 2, 3) => ARRAY[6, 7]
-    SLICE(ARRAY[5, 6, 7, 8], 3, NULL) => ARRAY[7, 8]
+    SLICE(ARRAY[5, 6, 7, 8], 3, 10) => ARRAY[7, 8]
     """
-    start = 0 if first is None else first - 1
-    end = len(items) if last is None else last
-    return items[start:end] if 0 <= start <= end <= len(items) else None
+    return items[max((first or 1) - 1, 0) : None if last is None else max(last, 0)]
 
 
 @define(
@@ -148,16 +144,14 @@ def slice_of(items: list[Any], first: int | None, last: int | None) -> list[Any]
     "first INTEGER, last INTEGER, [step INTEGER] -> ARRAY<INTEGER>",
     "first BIGINT, last BIGINT, [step INTEGER] -> ARRAY<BIGINT>",
 )
-def generate_series(first: int, last: int, step: int | None = None) -> list[int]:
-    """The numbers from `first` to `last`. Without a step, it counts up or down by 1.
+def generate_series(first: int, last: int, step: int = 1) -> list[int]:
+    """The numbers from `first` to `last`. The step is 1 unless you give another.
 
     GENERATE_SERIES(10, 20, 5) => ARRAY[10, 15, 20]
-    GENERATE_SERIES(3, 1) => ARRAY[3, 2, 1]
+    GENERATE_SERIES(3, 1, -1) => ARRAY[3, 2, 1]
     """
-    if step is None:
-        step = 1 if last >= first else -1
-    if not step or (last - first) * step < 0:
-        raise EvaluationError(f"steps of {step} do not lead from {first} to {last}")
+    if not step:
+        raise EvaluationError("the step must not be 0")
     check_size(((last - first) // step + 1) * ITEM_SIZE)
     return list(range(first, last + (1 if step > 0 else -1), step))
 
@@ -178,12 +172,12 @@ def _entries_type(types: Sequence[SqlType]) -> SqlType:
 
 
 @define("ENTRIES", "entries MAP<K, V>, sorted BOOLEAN -> ARRAY<STRUCT<K, V>>", result_type=_entries_type)
-def entries_of(entries: dict[Any, Any], in_order: bool) -> list[dict[str, Any]]:
+def entries_of(entries: dict[Any, Any], in_order: bool, *, order: Order = sort_key) -> list[dict[str, Any]]:
     """A map's entries as structs with the fields `K` and `V`, sorted by key if you ask for that.
 
     ENTRIES(MAP('y' := 6, 'x' := 5), TRUE) => ARRAY[STRUCT(K := 'x', V := 5), STRUCT(K := 'y', V := 6)]
     """
-    keys = array_sort(list(entries)) if in_order else map_keys(entries)
+    keys = array_sort(list(entries), order=order) if in_order else map_keys(entries)
     return [{"K": key, "V": entries[key]} for key in keys]
 
 

@@ -51,8 +51,10 @@ def _compact(value: Any) -> str:
     return str(value) if isinstance(value, _Number) else _quoted(value)
 
 
-def _plain(value: Any) -> str:
+def _plain(value: Any, null: str | None) -> str | None:
     """A string without its quotes, and anything else as JSON."""
+    if value is None:
+        return null
     return str(value) if isinstance(value, str) else _compact(value)
 
 
@@ -70,8 +72,8 @@ def _steps(path: str) -> list[str | int]:
 
 
 @define("EXTRACTJSONFIELD", "json STRING, path STRING -> STRING")
-def extract_json_field(text: str, path: str) -> str | None:
-    """The value at a path, or NULL. A string loses its quotes, and a JSON null is the text `null`.
+def extract_json_field(text: str, path: str, *, null: str | None = None) -> str | None:
+    """The value at a path, or NULL. A string loses its quotes, and a JSON null is NULL.
     In a path, arrays count from 0.
 
     EXTRACTJSONFIELD('{"cups": [{"size": "L"}]}', '$.cups[0].size') => 'L'
@@ -85,7 +87,7 @@ def extract_json_field(text: str, path: str) -> str | None:
             value = value[int(step)]
         else:
             return None
-    return _plain(value)
+    return _plain(value, null)
 
 
 @define("IS_JSON_STRING", "text STRING -> BOOLEAN", takes_nulls=True)
@@ -166,23 +168,23 @@ def json_keys(text: str) -> list[str] | None:
 
 
 @define("JSON_RECORDS", "json STRING -> MAP<STRING, STRING>")
-def json_records(text: str) -> dict[str, str] | None:
+def json_records(text: str, *, null: str | None = None) -> dict[str, str | None] | None:
     """The entries of a JSON object, or NULL for any other value. Strings lose their quotes.
 
     JSON_RECORDS('{"x": "tea", "y": [1]}') => MAP('x' := 'tea', 'y' := '[1]')
     """
     entries = _parse(text)
-    return {key: _plain(value) for key, value in entries.items()} if isinstance(entries, dict) else None
+    return {key: _plain(value, null) for key, value in entries.items()} if isinstance(entries, dict) else None
 
 
 @define("TO_JSON_STRING", "value ANY -> STRING", takes_nulls=True, typed=True)
-def to_json_string(types: Sequence[SqlType]) -> Callable[[Any], str]:
+def to_json_string(types: Sequence[SqlType], *, exact_times: bool = True) -> Callable[[Any], str]:
     """Any value as JSON. Times become ISO 8601 strings, bytes become base64, and NULL becomes `null`.
     Fields and keys are sorted.
 
     TO_JSON_STRING(STRUCT(price := 2.50, tags := ARRAY['hot'])) => '{"PRICE":2.50,"TAGS":["hot"]}'
     """
-    write = _json_writer(types[0])
+    write = _json_writer(types[0], exact_times)
 
     def call(value: Any) -> str:
         check_size(size_of(value))
@@ -191,18 +193,18 @@ def to_json_string(types: Sequence[SqlType]) -> Callable[[Any], str]:
     return call
 
 
-def _json_writer(type: SqlType) -> Callable[[Any], str]:
-    write = _present_writer(type)
+def _json_writer(type: SqlType, exact_times: bool) -> Callable[[Any], str]:
+    write = _present_writer(type, exact_times)
     return lambda value: "null" if value is None else write(value)
 
 
-def _present_writer(type: SqlType) -> Callable[[Any], str]:
+def _present_writer(type: SqlType, exact_times: bool) -> Callable[[Any], str]:
     match type:
         case ArrayType():
-            item = _json_writer(type.item)
+            item = _json_writer(type.item, exact_times)
             return lambda items: f"[{','.join(map(item, items))}]"
         case MapType():
-            key, value = nullable_writer(type.key), _json_writer(type.value)
+            key, value = nullable_writer(type.key, exact_times=exact_times), _json_writer(type.value, exact_times)
 
             def write_map(entries: dict[Any, Any]) -> str:
                 without_null_key(entries)
@@ -210,11 +212,11 @@ def _present_writer(type: SqlType) -> Callable[[Any], str]:
 
             return write_map
         case StructType():
-            fields = [(field.name, _json_writer(field.type)) for field in type.fields]
+            fields = [(field.name, _json_writer(field.type, exact_times)) for field in type.fields]
             return lambda row: _object([(name, write(row[name])) for name, write in fields])
     if type == DOUBLE:
         return lambda value: double_text(value) if math.isfinite(value) else _quoted(double_text(value))
-    text = writer(type)
+    text = writer(type, exact_times=exact_times)
     return text if is_numeric(type) or type.kind == "BOOLEAN" else lambda value: _quoted(text(value))
 
 

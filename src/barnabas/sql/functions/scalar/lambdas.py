@@ -22,18 +22,12 @@ def filter_array(items: list[Any], keep: Callable[[Any], bool | None]) -> list[A
     FILTER(ARRAY[4, 7, 10], n => n % 2 = 0) => ARRAY[4, 10]
     FILTER(MAP('x' := 5, 'y' := 0), (k, v) => v > 0) => MAP('x' := 5)
     """
-    return [item for item in items if _known(keep(item))]
+    return [item for item in items if keep(item)]
 
 
 @define("FILTER", "entries MAP<K, V>, keep (K, V) => BOOLEAN -> MAP<K, V>")
 def filter_map(entries: dict[Any, Any], keep: Callable[[Any, Any], bool | None]) -> dict[Any, Any]:
-    return {key: _known(value) for key, value in entries.items() if _known(keep(key, value))}
-
-
-def _known(value: Any) -> Any:
-    if value is None:
-        raise EvaluationError("a condition, or a value of the new map, is NULL")
-    return value
+    return {key: value for key, value in entries.items() if keep(key, value)}
 
 
 @define("TRANSFORM", "items ARRAY<T>, change (T) => U -> ARRAY<U>", typed=True)
@@ -62,7 +56,7 @@ def transform_map(
     entries: dict[Any, Any], key: Callable[[Any, Any], Any], value: Callable[[Any, Any], Any]
 ) -> dict[Any, Any]:
     keys, values = (_all(map(change, entries, entries.values())) for change in (key, value))
-    changed = dict(zip(keys, map(_known, values), strict=True))
+    changed = dict(zip(keys, values, strict=True))
     if len(changed) < len(entries):
         raise EvaluationError("two entries got the same key")
     return changed

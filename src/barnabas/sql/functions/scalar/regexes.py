@@ -11,7 +11,6 @@ from barnabas.java import regexes
 from barnabas.sql.errors import EvaluationError, OutOfTime
 from barnabas.sql.functions.limits import ITEM_SIZE, LIMITS, check_size
 from barnabas.sql.functions.model import Category
-from barnabas.sql.functions.scalar.strings import split
 
 define = Category("Regular expressions")
 
@@ -24,7 +23,7 @@ def _compiled(pattern: str) -> Any:
     return regexes.compiled_with_timeouts(pattern, folds=True)
 
 
-def _matches(pattern: str, text: str) -> Iterator[Any]:
+def matches_of(pattern: str, text: str) -> Iterator[Any]:
     """As in Java, the search moves on by one character after an empty match."""
     empty_at = -1
     try:
@@ -36,23 +35,37 @@ def _matches(pattern: str, text: str) -> Iterator[Any]:
         raise OutOfTime(f"the regular expression takes more than {LIMITS.regex_seconds:g} s") from None
 
 
-def _checks_pattern_at(position: int) -> Callable[[Sequence[Any]], object]:
+def checks_pattern_at(position: int) -> Callable[[Sequence[Any]], object]:
     return lambda literals: literals[position] is None or _compiled(literals[position])
 
 
-@define("REGEXP_EXTRACT", "pattern STRING, text STRING, [group INTEGER] -> STRING", check=_checks_pattern_at(0))
+def _check_extraction(literals: Sequence[Any]) -> None:
+    pattern, text, *group = literals
+    if pattern is None and text is not None:
+        raise EvaluationError(
+            "the pattern comes first, and the text second. If that is so here, write the text as '...'::TEXT"
+        )
+    if pattern is not None and not 0 <= (next(iter(group), None) or 0) <= _compiled(pattern).groups:
+        raise EvaluationError(f"the pattern has no group {group[0]}")
+
+
+def _check_replacement(literals: Sequence[Any]) -> None:
+    checks_pattern_at(1)(literals)
+    if any(map(str.isdigit, re.findall(r"\\(.)", literals[2] or ""))):
+        raise EvaluationError(r"a replacement names a group as $1, and not as \1")
+
+
+@define("REGEXP_EXTRACT", "pattern STRING, text STRING, [group INTEGER] -> STRING", check=_check_extraction)
 def regexp_extract(pattern: str, text: str, group: int = 0) -> str | None:
     r"""The first match, or one of its groups. NULL if there is no match or no such group.
 
     REGEXP_EXTRACT('(\d+) (\w+)', 'add 250 ml', 2) => 'ml'
     """
-    match = next(_matches(pattern, text), None)
+    match = next(matches_of(pattern, text), None)
     return match[group] if match and 0 <= group < len(match) else None
 
 
-@define(
-    "REGEXP_EXTRACT_ALL", "pattern STRING, text STRING, [group INTEGER] -> ARRAY<STRING>", check=_checks_pattern_at(0)
-)
+@define("REGEXP_EXTRACT_ALL", "pattern STRING, text STRING, [group INTEGER] -> ARRAY<STRING>", check=_check_extraction)
 def regexp_extract_all(pattern: str, text: str, group: int = 0) -> list[str | None] | None:
     r"""All matches, or one group of each. NULL if there is no such group.
 
@@ -61,20 +74,21 @@ def regexp_extract_all(pattern: str, text: str, group: int = 0) -> list[str | No
     if not 0 <= group <= _compiled(pattern).groups:
         return None
     found, size = [], 0
-    for match in _matches(pattern, text):
+    for match in matches_of(pattern, text):
         found.append(match[group])
         check_size(size := size + ITEM_SIZE + len(found[-1] or ""))
     return found
 
 
-@define("REGEXP_REPLACE", "text STRING, pattern STRING, replacement STRING -> STRING", check=_checks_pattern_at(1))
+@define("REGEXP_REPLACE", "text STRING, pattern STRING, replacement STRING -> STRING", check=_check_replacement)
 def regexp_replace(text: str, pattern: str, replacement: str) -> str:
-    r"""Replaces each match. In the replacement, `$1` and `${name}` stand for groups, and `\$` for a dollar sign.
+    r"""Replaces every match, and not only the first. In the replacement, `$1` and `${name}` stand for groups,
+    and `\$` for a dollar sign.
 
     REGEXP_REPLACE('Doe, Jo', '(\w+), (\w+)', '$2 $1') => 'Jo Doe'
     """
     pieces, end, size = [], 0, len(text)
-    for match in _matches(pattern, text):
+    for match in matches_of(pattern, text):
         pieces.append(text[end : match.start()])
         size -= match.end() - match.start()
         for part in _template(pattern, replacement):
@@ -94,26 +108,19 @@ def _template(pattern: str, replacement: str) -> list[str | int]:
     return parts
 
 
-@define("REGEXP_SPLIT_TO_ARRAY", "text STRING, pattern STRING -> ARRAY<STRING>", check=_checks_pattern_at(1))
+@define("REGEXP_SPLIT_TO_ARRAY", "text STRING, pattern STRING -> ARRAY<STRING>", check=checks_pattern_at(1))
 def regexp_split_to_array(text: str, pattern: str) -> list[str]:
-    """Cuts the text at each match, and keeps empty pieces. An empty pattern cuts after each character.
-    A pattern that can match nothing leaves no empty pieces at the end.
+    """Cuts the text at each match, and keeps empty pieces. An empty pattern cuts between all characters.
 
     REGEXP_SPLIT_TO_ARRAY('a; b,c;', '[,;] ?') => ARRAY['a', 'b', 'c', '']
     """
-    if not pattern:
-        return split(text, "")
     pieces, end = [], 0
-    for match in _matches(pattern, text):
-        if match.end() > 0 and match.start() < len(text):
+    for match in matches_of(pattern, text):
+        if match.end() > end and match.start() < len(text):
             pieces.append(text[end : match.start()])
             check_size(len(pieces) * ITEM_SIZE)
             end = match.end()
-    pieces.append(text[end:])
-    if text and not pieces[-1] and next(_matches(pattern, ""), None):
-        while pieces and not pieces[-1]:
-            pieces.pop()
-    return pieces
+    return [*pieces, text[end:]]
 
 
 @functools.lru_cache(maxsize=64)

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
-from typing import Any, Final
+from typing import Any, AnyStr, Final
 
 from barnabas.java.times import DAY, calendar_date, days_of
 from barnabas.sql.errors import EvaluationError
+from barnabas.sql.functions.limits import bounded
 from barnabas.sql.functions.model import Category
 from barnabas.sql.functions.scalar import numbers, strings, times
 from barnabas.sql.types import DATE, TIME, SqlType
@@ -65,6 +66,11 @@ define("NOW", "-> TIMESTAMP", doc="The server's time as it reads the row.\nNOW()
 )
 
 
+@operators("||", "left STRING, right STRING -> STRING", "left BYTES, right BYTES -> BYTES")
+def concatenation(left: AnyStr, right: AnyStr) -> AnyStr:
+    return bounded(left + right)
+
+
 @define("MOD", "dividend NUMBER, divisor NUMBER -> NUMBER")
 def remainder(*_: object) -> None:
     """The same as `dividend % divisor`.
@@ -90,19 +96,26 @@ def split_part(text: str, delimiter: str, position: int) -> str:
 
     SPLIT_PART('shop/tea/green', '/', 1) => 'shop'
     """
-    parts = text.split(delimiter) if delimiter else text
-    return parts[position - (position > 0)] if 0 < abs(position) <= len(parts) else ""
+    if not position:
+        raise EvaluationError("the position must not be 0")
+    parts = text.split(delimiter) if delimiter else [text]
+    return parts[position - (position > 0)] if abs(position) <= len(parts) else ""
 
 
-def _check_java_pattern(literals: Sequence[Any]) -> None:
+def refuse_percent(literals: Sequence[Any]) -> None:
     if "%" in (literals[1] or ""):
         raise EvaluationError("its pattern is one of Java's, such as 'yyyy-MM-dd', and not one with %")
+
+
+def _check_pattern(literals: Sequence[Any]) -> None:
+    refuse_percent(literals)
+    times.check_pattern(literals)
 
 
 define(
     "DATE_FORMAT",
     "at TIMESTAMP, pattern STRING -> STRING",
-    check=_check_java_pattern,
+    check=_check_pattern,
     doc="Like FORMAT_TIMESTAMP, in UTC.\nDATE_FORMAT('2024-07-01T12:30', 'HH:mm') => '12:30'",
 )(times.format_timestamp)
 

@@ -13,8 +13,7 @@ from barnabas.sql.functions.limits import ITEM_SIZE, check_size
 from barnabas.sql.functions.model import Category
 
 define = Category("Strings")
-_BLANKS = "".join(map(chr, range(33)))
-_WORD = re.compile(r"\S+", re.ASCII)
+_WORD = re.compile(r"[^\W_]+")
 _ESCAPES = re.compile(r"(?:\\u[0-9a-fA-F]{4})+")
 _MASKS = "[upper STRING], [lower STRING], [digit STRING], [other STRING]"
 
@@ -30,37 +29,39 @@ define("LEN", *_and_bytes("text STRING -> INTEGER"), doc="The number of characte
 
 @define("TRIM", "text STRING -> STRING")
 def trim(text: str) -> str:
-    """The text without spaces and control characters at its ends.
+    """The text without spaces at its ends.
 
     TRIM('  green tea ') => 'green tea'
     """
-    return text.strip(_BLANKS)
+    return text.strip(" ")
 
 
 @define("INITCAP", "text STRING -> STRING")
 def initcap(text: str) -> str:
-    """Gives each word a capital first letter, and small letters after it. White space separates the words.
+    """Gives each word a capital first letter, and small letters after it. A word has only letters and digits.
 
-    INITCAP('earl GREY-blend') => 'Earl Grey-blend'
+    INITCAP('earl GREY-blend') => 'Earl Grey-Blend'
     """
     return _WORD.sub(lambda word: word[0].capitalize(), text)
 
 
 @define("CHR", "code INTEGER -> STRING")
-def character(code: int) -> str | None:
-    r"""The character with this Unicode number, which may be given as an escape. NULL if there is none.
+def character(code: int) -> str:
+    r"""The character with this Unicode number, which may be given as an escape.
 
     CHR(233) => 'é'
     CHR('\u00e9') => 'é'
     """
-    return chr(code) if 0 <= code < 0xD800 or 0xE000 <= code <= 0x10FFFF else None
+    if not (0 <= code < 0xD800 or 0xE000 <= code <= 0x10FFFF):
+        raise EvaluationError(f"{code} is not a character's number")
+    return chr(code)
 
 
 @define("CHR", "escape STRING -> STRING")
-def escaped_character(escape: str) -> str | None:
-    if not _ESCAPES.match(escape):
-        return None
-    return _ESCAPES.sub(_unescaped, escape) or None
+def escaped_character(escape: str) -> str:
+    if not (_ESCAPES.match(escape) and (text := _ESCAPES.sub(_unescaped, escape))):
+        raise EvaluationError(f"{escape[:100]!r} is not an escape of a character")
+    return text
 
 
 def _unescaped(escapes: re.Match[str]) -> str:
@@ -69,7 +70,7 @@ def _unescaped(escapes: re.Match[str]) -> str:
 
 @define("CONCAT", "parts STRING... -> STRING", takes_nulls=True)
 def concat(*parts: str | None) -> str:
-    """Joins the arguments, and skips those that are NULL. `a || b` means the same.
+    """Joins the arguments, and skips those that are NULL.
 
     CONCAT('tea', NULL, 'pot') => 'teapot'
     """
@@ -114,20 +115,15 @@ def field(wanted: str | None, *choices: str | None) -> int:
     return choices.index(wanted) + 1 if wanted is not None and wanted in choices else 0
 
 
-@define(
-    "INSTR",
-    "text STRING, part STRING, [start INTEGER], [occurrence INTEGER] -> INTEGER",
-    takes_nulls=(True, True, False, False),
-)
-def instr(text: str | None, part: str | None, start: int = 1, occurrence: int = 1) -> int:
+@define("INSTR", "text STRING, part STRING, [start INTEGER], [occurrence INTEGER] -> INTEGER")
+def instr(text: str, part: str, start: int = 1, occurrence: int = 1) -> int:
     """The position of a part in the text, or 0. A negative start counts from the end, and searches backwards.
 
     INSTR('banana', 'an') => 2
     INSTR('banana', 'an', 1, 2) => 4
     INSTR('banana', 'an', -1) => 4
-    INSTR(NULL, 'an') => 0
     """
-    if text is None or part is None or not start or not 0 < occurrence <= len(text) + 1:
+    if not start or not 0 < occurrence <= len(text) + 1:
         return 0
     backwards = start < 0
     if backwards:
@@ -141,28 +137,28 @@ def instr(text: str | None, part: str | None, start: int = 1, occurrence: int = 
 
 
 @define("LPAD", *_and_bytes("text STRING, length INTEGER, padding STRING -> STRING"))
-def lpad(text: AnyStr, length: int, padding: AnyStr) -> AnyStr | None:
-    """Pads the start, or cuts the end, to reach the length. NULL if the padding is empty or the length negative.
+def lpad(text: AnyStr, length: int, padding: AnyStr) -> AnyStr:
+    """Pads the start, or cuts the end, to reach the length.
 
     LPAD('42', 5, '0') => '00042'
     LPAD('teapot', 3, ' ') => 'tea'
     """
-    return _filling(text, length, padding) + text[:length] if padding and length >= 0 else None
+    return _filling(text, length, padding) + text[: max(length, 0)]
 
 
 @define("RPAD", *_and_bytes("text STRING, length INTEGER, padding STRING -> STRING"))
-def rpad(text: AnyStr, length: int, padding: AnyStr) -> AnyStr | None:
+def rpad(text: AnyStr, length: int, padding: AnyStr) -> AnyStr:
     """Like LPAD, but pads the end.
 
     RPAD('tea', 6, '-=') => 'tea-=-'
     """
-    return text[:length] + _filling(text, length, padding) if padding and length >= 0 else None
+    return text[: max(length, 0)] + _filling(text, length, padding)
 
 
 def _filling(text: AnyStr, length: int, padding: AnyStr) -> AnyStr:
     missing = max(length - len(text), 0)
     check_size(missing and length)
-    return (padding * (missing // len(padding) + 1))[:missing]
+    return (padding * (missing // len(padding) + 1))[:missing] if padding else padding
 
 
 @define("MD5", "text STRING -> STRING")
@@ -180,6 +176,10 @@ def replace(text: str, old: str, new: str) -> str:
 
     REPLACE('1.2.3', '.', '-') => '1-2-3'
     """
+    return replace_everywhere(text, old, new) if old else text
+
+
+def replace_everywhere(text: str, old: str, new: str) -> str:
     if len(new) > len(old):
         check_size(len(text) + text.count(old) * (len(new) - len(old)))
     return text.replace(old, new)
@@ -213,13 +213,14 @@ def split_to_map(text: str, entry_delimiter: str, key_delimiter: str) -> dict[st
 
 @define("SUBSTRING", *_and_bytes("text STRING, start INTEGER, [length INTEGER] -> STRING"))
 def substring(text: AnyStr, start: int, length: int | None = None) -> AnyStr:
-    """The part from `start` on, at most `length` long. A negative start counts from the end.
+    """The part from `start` on, at most `length` long. Positions before 1 count, but hold nothing.
 
     SUBSTRING('teapot', 4) => 'pot'
-    SUBSTRING('teapot', -5, 2) => 'ea'
+    SUBSTRING('teapot', 0, 4) => 'tea'
     """
-    first = max(len(text) + start if start < 0 else start - 1, 0)
-    return text[first:] if length is None else text[first : first + max(length, 0)]
+    if length is not None and length < 0:
+        raise EvaluationError(f"the length must not be negative, but is {length}")
+    return text[max(start - 1, 0) : None if length is None else max(start - 1 + length, 0)]
 
 
 @define("MASK", f"text STRING, {_MASKS} -> STRING", takes_nulls=(False, True, True, True, True))
