@@ -2,9 +2,10 @@
 
 import pytest
 
+from barnabas.client import NewTopic
 from barnabas.client.blocking import Admin, Producer
 from barnabas.protocol.acls import Acl, AclFilter
-from barnabas.streams import App
+from barnabas.streams import App, tumbling
 from tests.support.waiting import eventually
 
 ME = "User:ANONYMOUS"
@@ -38,5 +39,23 @@ def test_an_application_starts_twice_with_the_permissions_of_the_manual(barnabas
             eventually(
                 lambda: [(it.key, it.value) for it in barnabas.records("out", committed=True)] == [(b"Ada", b"1")]
             )
+    with Admin(barnabas.bootstrap) as admin:
+        admin.delete_acls(AclFilter(principal=ME))
+
+
+@pytest.mark.barnabas(topics={"in": 1, "out": 1}, settings=GUARDED)
+def test_it_keeps_late_records_and_names_the_command_for_a_changelog_that_it_may_not_alter(barnabas, tmp_path):
+    by_age = {"cleanup.policy": "compact,delete", "delete.retention.ms": str(10**9)}
+    with Producer(barnabas.bootstrap) as producer, Admin(barnabas.bootstrap) as admin:
+        for timestamp in (600_000, 1):
+            producer.send("in", b"%d" % timestamp, key=b"a", timestamp=timestamp)
+        admin.create_topics([NewTopic("shop-seen-changelog", 1, configs=by_age)])
+        assert not any(admin.create_acls(ACLS).values())
+    app = App("shop", barnabas.bootstrap, state_dir=tmp_path, session_timeout=6, wait_for_backlog=False)
+    app.stream("in").group_by_key().window(tumbling(60)).count(name="seen").to("out")
+    with app.running() as instance:
+        eventually(lambda: instance.status().state == "running")
+        eventually(lambda: [it.value for it in barnabas.records("shop-dead-letters", committed=True)] == [b"1"])
+        assert "`barnabas topic alter shop-seen-changelog --set cleanup.policy=compact`" in instance.status().warning
     with Admin(barnabas.bootstrap) as admin:
         admin.delete_acls(AclFilter(principal=ME))

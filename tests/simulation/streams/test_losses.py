@@ -3,7 +3,6 @@
 import random
 from dataclasses import make_dataclass
 from types import SimpleNamespace
-from unittest import mock
 
 import pytest
 import trio
@@ -15,7 +14,6 @@ from barnabas.streams import App, Processor, TopologyError, tumbling
 from barnabas.streams.runtime import roster
 from barnabas.streams.runtime.checks import continuity
 from barnabas.streams.runtime.topics import prepare_topics
-from barnabas.streams.runtime.waiting import log
 from tests.simulation.scripted.script import until
 from tests.simulation.streams.script import KEYS, counting, running, story
 from tests.simulation.world.cluster import START_MS
@@ -345,23 +343,3 @@ async def test_a_backlog_loses_no_record_between_group_by_and_its_windows(shop):
     shop.start(regrouping)
     with trio.fail_after(10):
         assert await shop.results(1) == {b"125": 40}
-
-
-@story
-async def test_a_rebuilt_store_warns_only_if_retention_may_have_taken_open_windows(shop):
-    def windowed(bootstrap):
-        app = App("shop", bootstrap)
-        app.stream("in", value=str).group_by_key().window(tumbling(1, grace=0)).count(name="seen").to("out")
-        return app
-
-    host, place = shop.start(windowed), ("shop-seen-changelog", 0)
-    for rounds in 1, 2:
-        await shop.producer.send_columns("in", KEYS, keys=KEYS, timestamps=[rounds * 10**9] * len(KEYS), partition=0)
-        await shop.results(rounds)
-    for offset, is_lost in (5, False), (len(KEYS) + 5, True):
-        await stop(host)
-        await shop.admin.delete_records({place: offset})
-        with mock.patch.object(log, "warning") as warning:
-            host = shop.start(windowed)
-            await until(lambda host=host: running(host) == 2, 30, "it does not run")
-        assert (mock.call(mock.ANY, *place) in warning.mock_calls) == is_lost

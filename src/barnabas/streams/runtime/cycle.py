@@ -149,7 +149,7 @@ class Cycle:
             flushed = [each.task.flush() for each in self.running.values()]
             self._collect(turn)
             if all(flushed):
-                turn.commit, self.draining_since = self._seal(), None
+                turn.commit, self.draining_since = self._seal(now), None
             elif not was_draining:
                 self.draining_since = now
         for (name, partition), each in self.running.items():
@@ -221,11 +221,11 @@ class Cycle:
         is_full = self._held.size >= _MAX_HELD or self._budget.wants_commit
         return is_full or not 0 <= now - self._committed_at < self._interval
 
-    def _seal(self) -> Commit | None:
+    def _seal(self, now: float) -> Commit | None:
         """None if there is nothing to commit."""
         commit, self._held = Commit(self._held.outputs, {}, {}), _Held()
         for (_, partition), each in self.running.items():
-            changes = {tp: found for tp, store in each.stores.items() if (found := store.changes()).keys}
+            changes = {tp: found for tp, store in each.stores.items() if (found := store.changes(now)).keys}
             positions = each.task.positions()
             if changes or each.has_written or positions != each.committed:
                 commit.changes |= changes

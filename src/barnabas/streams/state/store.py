@@ -15,6 +15,7 @@ from __future__ import annotations
 import copy
 import struct
 from collections.abc import Iterable, Sequence
+from math import inf
 from typing import ClassVar, Final, Generic, NamedTuple, TypeVar, cast
 
 from msgspec.structs import replace
@@ -93,17 +94,22 @@ class Store(Generic[K, V]):
         """Delete everything, so that a restore starts at the beginning."""
         self._start_afresh(self._backend.checkpoint.origin)
 
-    def changes(self) -> Changes:
-        """What the changelog does not have yet: the last value of each row that was written since the last call."""
+    def changes(self, now: float = inf) -> Changes:
+        """What the changelog does not have yet: the last value of each row that was written since the last call, and
+        tombstones for expired rows. `now` is the clock, in seconds since 1970.
+        """
         rows = self._logged(self._cache.send())
+        if expired := self._sweep(len(rows), now):
+            rows = rows | dict.fromkeys(expired, ABSENT)
         self._sent = self._time, self._sequence
         return Changes(list(rows), [value or None for value in rows.values()])
 
     def committed(self, offset: int | None = None) -> None:
         """All `changes` so far are committed. `offset` follows the last of them, or is None if there were none."""
         checkpoint = self._checkpoint(offset, *self._sent)
-        if self._cache.uncommitted_bytes or checkpoint != self._backend.checkpoint:
-            self._cache.commit(checkpoint, self._take_expired())
+        expired = self._take_expired()
+        if expired or self._cache.uncommitted_bytes or checkpoint != self._backend.checkpoint:
+            self._cache.commit(checkpoint, expired)
 
     def aborted(self) -> None:
         """Go back to the last commit."""
@@ -170,6 +176,10 @@ class Store(Generic[K, V]):
     def _logged(self, rows: dict[bytes, bytes]) -> dict[bytes, bytes]:
         """The rows that belong in the changelog. A restore derives the others from them."""
         return rows
+
+    def _sweep(self, written: int, now: float) -> list[bytes]:
+        """The keys of the next rows that have expired."""
+        return []
 
     def _restore_time(self, rows: dict[bytes, bytes], bounds: Iterable[tuple[bytes | None, int]]) -> None:
         """Move the time on to that of these rows."""

@@ -23,7 +23,7 @@ from math import ceil
 from typing import Final
 
 from barnabas.streams.serdes import Serde
-from barnabas.streams.state.backend import ABSENT, Backend
+from barnabas.streams.state.backend import Backend
 from barnabas.streams.state.cache import CacheBudget
 from barnabas.streams.state.ordered import Row, Span
 from barnabas.streams.state.store import K, Store, V, read_stamp, stamp
@@ -188,12 +188,11 @@ class TimedStore(Store[K, V]):
         return f"{self.kind} {self._suffix_size} {self._segment_ms if self._indexed else 'unindexed'}"
 
     def _logged(self, rows: dict[bytes, bytes]) -> dict[bytes, bytes]:
-        logged = {key: row for key, row in rows.items() if key[0] == DATA} if self._indexed else rows
-        expired = self._sweep(_TOMBSTONES_AT_ONCE + 2 * len(logged))
-        return logged | dict.fromkeys(expired, ABSENT) if expired else logged
+        return {key: row for key, row in rows.items() if key[0] == DATA} if self._indexed else rows
 
-    def _sweep(self, most: int) -> list[bytes]:
-        """The keys of the next rows in segments that have expired."""
+    def _sweep(self, written: int, now: float) -> list[bytes]:
+        """If time has jumped beyond the clock, the changelog keeps earlier rows, so that the jump can be undone."""
+        most = _TOMBSTONES_AT_ONCE + 2 * written
         segment = self._horizon // self._segment_ms
         first_kept = segment * self._segment_ms
         if self.retention_ms is None or first_kept <= EARLIEST or (end := head(DATA, first_kept)) <= self._unswept:
@@ -204,7 +203,8 @@ class TimedStore(Store[K, V]):
         else:
             self._unswept = end
             self._expired = time_span(DATA, EARLIEST, first_kept - 1), time_span(INDEX, EARLIEST, segment - 1)
-        return keys
+        has_jumped = first_kept - self._segment_ms > 1000 * now
+        return [key for key in keys if time_of(key) > 1000 * now] if has_jumped else keys
 
     def _restore_time(self, rows: dict[bytes, bytes], bounds: Iterable[tuple[bytes | None, int]]) -> None:
         latest = dict(bounds)

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import groupby
+from math import inf
 from typing import Final, Generic, NamedTuple
 
 from barnabas.streams.serdes import Serde
@@ -107,9 +108,9 @@ class VersionedStore(Store[K, V]):
         """Until the next call, the history begins no later than at this time, or than it does now."""
         self._kept_from = min(time, self._time - self.history_ms)
 
-    def changes(self) -> Changes:
+    def changes(self, now: float = inf) -> Changes:
         self._prune()
-        return super().changes()
+        return super().changes(now)
 
     def aborted(self) -> None:
         super().aborted()

@@ -81,11 +81,14 @@ class WindowedAggregate(WindowedStep):
             self._close()
 
     def rewind(self, latest: int) -> None:
-        """The windows that have had no record open again. The store may have deleted the others."""
+        """Windows open again, unless their final results have left, or the store may have deleted them."""
         if self._newest > latest:
             self._newest = self._store.time
         if self._first_open + self._delay > latest:
-            self._first_open = self._emitted_before = max(0, min(self._first_open, self._store.time + 1))
+            time = self._store.time
+            oldest = self._store.time_of_row(0, 0, time) if self._final is None else None
+            first = time + 1 if oldest is None else max(oldest, time - self._delay)
+            self._first_open = self._emitted_before = max(0, min(self._first_open, first))
         self._close()
 
     def start(self) -> None:
