@@ -9,6 +9,7 @@ from barnabas.sql.language.parser import parse
 from barnabas.sql.language.scripts import split
 from barnabas.sql.planning import Facts, NewRow, Topic, plan
 from barnabas.streams import App, Windowed
+from barnabas.streams.policies import DeadLetterTopic
 from barnabas.streams.serdes import BYTES
 from barnabas.streams.state import KeyValueStore, SessionStore
 from barnabas.streams.state.ordered import Span
@@ -59,7 +60,10 @@ class Session:
 
     def _app(self, query):
         policy = "stop" if query.dialect.stops_at_failures and not self._skips else "skip"
-        return App(query.id, on_error=policy, on_undecodable=policy, on_null=policy, on_late="skip", on_future="skip")
+        untimely = DeadLetterTopic() if query.dialect.stops_at_failures else "skip"
+        return App(
+            query.id, on_error=policy, on_undecodable=policy, on_null=policy, on_late=untimely, on_future=untimely
+        )
 
     def _codecs(self, source):
         query = self.catalog.own_query(source.name)

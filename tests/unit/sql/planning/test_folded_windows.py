@@ -7,7 +7,9 @@ from unittest import mock
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
+from barnabas.sql.catalog.plans import Repartition
 from barnabas.sql.execution import build
 from barnabas.streams import App
 from barnabas.streams.policies import Reported
@@ -31,7 +33,7 @@ CALLS = [
 
 
 class Query(Harness):
-    def __init__(self, calls, size, advance, grace, emit, budget=None):
+    def __init__(self, calls, size, advance, grace, emit, budget=None, dialect="standard"):
         hop = "" if advance == size else f", ADVANCE BY {advance} MILLISECONDS"
         text = (
             f"CREATE TABLE out AS SELECT shop, {calls} FROM sales WINDOW {'HOPPING' if hop else 'TUMBLING'} "
@@ -41,7 +43,9 @@ class Query(Harness):
         self.reported, self.changelog = Counter(), {}
         policy = Reported(lambda error, record: self.reported.update([(str(error), record and record.offset)]))
         app = App("q", on_error=policy, on_late=policy, on_null=policy)
-        build(Session(SALES).plan(text).query, app, per_commit=emit == "per commit")
+        plan = Session(SALES, dialect=dialect).plan(text).query
+        steps = tuple(it for it in plan.steps if not isinstance(it, Repartition))  # the harness has one task
+        build(replace(plan, steps=steps), app, per_commit=emit == "per commit")
         super().__init__(app, budget=budget)
 
     def commit(self):
@@ -77,11 +81,14 @@ BATCHES = st.lists(
     grace=st.sampled_from([0, 4]),
     emit=st.sampled_from(["each", "per commit", "final"]),
     cache_bytes=st.sampled_from([500, 1 << 20]),
+    dialect=st.sampled_from(["standard", "ksqldb"]),
 )
-def test_results_reports_and_changelog_are_those_of_single_records(calls, batches, window, grace, emit, cache_bytes):
-    folded = Query(calls, *window, grace, emit, CacheBudget(cache_bytes))
+def test_results_reports_and_changelog_are_those_of_single_records(
+    calls, batches, window, grace, emit, cache_bytes, dialect
+):
+    folded = Query(calls, *window, grace, emit, CacheBudget(cache_bytes), dialect)
     with mock.patch.object(HeldResults, "suits", return_value=False):
-        plain = Query(calls, *window, grace, emit)
+        plain = Query(calls, *window, grace, emit, dialect=dialect)
     time = 0
     for drawn, then in [*batches, ([(1, {"n": 1}, 100, 0)], "commit")]:
         records = [record(shop, value, max((time := time + step) - behind, 0)) for shop, value, step, behind in drawn]
@@ -115,7 +122,7 @@ def test_a_batch_visits_the_store_once_for_a_key_and_window(calls, advance):
             query.feed("in", [record(time % 2, {"n": 1, "x": 1}, time) for time in range(first, first + 1500)])
     assert entry.call_count <= 2 * 1000 // advance
     query.commit()
-    assert store.get((1,), 2000) in (500, [500, 500, 1.0], [500, [1]])
+    assert store.get((1,), 2000) in (500, [500, [500, 500], 1.0], [500, [1]])
 
 
 @pytest.mark.parametrize("calls", ["COUNT(*), MAX(x)", "COLLECT_LIST(n)"])
@@ -129,7 +136,7 @@ def test_held_states_count_against_the_budget(calls):
 
 @pytest.mark.parametrize(("calls", "is_sliced"), [("COUNT(*)", True), ("SUM(n)", True), ("SUM(x)", False)])
 def test_only_integers_are_added_up_in_slices(calls, is_sliced):
-    query = Query(calls, 1000, 200, 0, "final")
+    query = Query(calls, 1000, 200, 0, "final", dialect="standard" if "COUNT" in calls else "ksqldb")
     with mock.patch.object(HeldResults, "_add", autospec=True, side_effect=HeldResults._add) as add:
         query.feed("in", [record(1, {"n": 1, "x": 1}, time) for time in range(3000)])
     assert add.call_count == (0 if is_sliced else 3000)

@@ -3,7 +3,7 @@
 import pytest
 
 from barnabas.sql.execution import build
-from barnabas.streams import App
+from barnabas.streams import App, StepFailed
 from tests.support.sql.session import Session
 
 SOURCES = """
@@ -44,10 +44,17 @@ def test_each_key_gets_only_its_latest_update(select):
     "select",
     [
         "shop, COUNT(*) FROM sales GROUP BY shop HAVING COUNT(*) = 2",
-        "shop, COUNT(*) FROM sales WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY shop EMIT FINAL",
+        "shop, COUNT(*) FROM sales WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS) GROUP BY shop EMIT FINAL",
     ],
 )
 def test_having_and_final_results_lose_no_update(select):
     records, _ = run(select, per_commit=True)
     assert len(records) == 4
     assert records == run(select, per_commit=False)[0]
+
+
+@pytest.mark.parametrize("window", ["", "WINDOW TUMBLING (SIZE 1 MINUTE)"])
+def test_a_failure_after_the_aggregate_names_its_record(window):
+    with pytest.raises(StepFailed, match="division by zero") as failure:
+        run(f"shop, 1 / (COUNT(*) - 2) FROM sales {window} GROUP BY shop", per_commit=True)
+    assert failure.value.offset == 2

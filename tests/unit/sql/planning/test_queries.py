@@ -1,4 +1,4 @@
-"""What queries write, where SQLite has no counterpart: single updates, windows, times, names and failures."""
+"""What queries write, where DuckDB has no counterpart: single updates, windows, times, names and failures."""
 
 import re
 from decimal import Decimal
@@ -24,8 +24,8 @@ CREATE TABLE stock (item VARCHAR PRIMARY KEY, pieces INT) WITH (kafka_topic='sto
 """
 
 
-def selling(statement, *sales):
-    session = Session(SOURCES + statement)
+def selling(statement, *sales, **options):
+    session = Session(SOURCES + statement, **options)
     for time, shop, cents in sales:
         session.send("SALES", shop, ("tea", cents), time)
     return session
@@ -54,7 +54,7 @@ def test_having_deletes_only_groups_that_it_had():
 @inexact_results("ksqldb")
 def test_a_sum_of_ints_overflows_whether_or_not_it_is_the_only_call(others):
     query = f"CREATE TABLE out AS SELECT shop, SUM(cents){others} FROM sales GROUP BY shop;"
-    session = selling(query, (0, "a", None), (0, "a", 2**31 - 1), (0, "a", 1))
+    session = selling(query, (0, "a", None), (0, "a", 2**31 - 1), (0, "a", 1), dialect="ksqldb")
     assert [row[1] for row in session.rows("OUT")] == [0, 2**31 - 1, -(2**31)]
 
 
@@ -77,9 +77,9 @@ def test_a_row_between_two_sessions_unites_them():
     ("grace", "expected"),
     [("", [("a", None), ("a", "torn")]), ("GRACE PERIOD 0 SECONDS", [("a", "torn")])],
 )
-def test_a_left_join_waits_for_a_partner_only_with_a_grace_period(grace, expected):
+def test_a_left_join_of_ksqldb_waits_for_a_partner_only_with_a_grace_period(grace, expected):
     join = f"LEFT JOIN returns r WITHIN 1 SECOND {grace} ON s.shop = r.shop"
-    session = selling(f"CREATE STREAM out AS SELECT s.shop, why FROM sales s {join};", (0, "a", 1))
+    session = selling(f"CREATE STREAM out AS SELECT s.shop, why FROM sales s {join};", (0, "a", 1), dialect="ksqldb")
     session.send("RETURNS", "a", ("torn",), 500)
     assert session.rows("OUT") == expected
 
@@ -112,12 +112,15 @@ def test_pseudo_columns_and_headers():
 
 
 def test_times_come_from_columns_and_bad_ones_are_reported():
-    session = Session("""
+    session = Session(
+        """
         CREATE STREAM log (started BIGINT KEY, ended VARCHAR)
           WITH (kafka_topic='log', format='JSON', timestamp='started');
         CREATE STREAM out WITH (timestamp='ended', timestamp_format='yyyy-MM-dd')
           AS SELECT *, ROWTIME AS seen FROM log;
-    """)
+    """,
+        skips=True,
+    )
     for started, ended in (5, "1970-01-02"), (-1, "1970-01-02"), (6, "never"):
         session.send("LOG", started, (ended,), 99)
     assert session.records("OUT") == [((5,), ("1970-01-02", 5), 86_400_000)]
@@ -125,8 +128,9 @@ def test_times_come_from_columns_and_bad_ones_are_reported():
     assert [(type(one), one.offset) for one in driver.warnings] == [(UndecodableInput, 1), (StepFailed, 2)]
 
 
-def test_a_failing_expression_gives_null_and_is_reported_with_its_record():
-    session = selling("CREATE STREAM out AS SELECT shop, 10 / cents AS x, cents FROM sales;", (0, "a", 5), (0, "b", 0))
+def test_a_failing_expression_of_ksqldb_gives_null_and_is_reported_with_its_record():
+    query = "CREATE STREAM out AS SELECT shop, 10 / cents AS x, cents FROM sales;"
+    session = selling(query, (0, "a", 5), (0, "b", 0), dialect="ksqldb")
     assert session.rows("OUT") == [("a", 2, 5), ("b", None, 0)]
     (driver,) = session.drivers.values()
     (warning,) = driver.warnings
@@ -270,13 +274,15 @@ def test_a_result_does_not_take_the_key_format_of_a_right_side():
     assert session.catalog.sources["OUT"].key_format == Format("KAFKA")
 
 
-def test_the_extremes_of_bytes_agree_with_their_comparison():
+@pytest.mark.parametrize(("dialect", "extremes"), [("standard", (b"\x01", b"\xff")), ("ksqldb", (b"\xff", b"\x01"))])
+def test_the_extremes_of_bytes_agree_with_their_comparison(dialect, extremes):
     session = Session(
         "CREATE STREAM blobs (id INT KEY, data BYTES) WITH (kafka_topic='blobs', format='JSON');"
         "CREATE TABLE out AS SELECT id, MIN(data), MAX(data), MIN(data) < MAX(data) FROM blobs GROUP BY id;"
-        "INSERT INTO blobs VALUES (1, 'AQ=='); INSERT INTO blobs VALUES (1, '/w==');"
+        "INSERT INTO blobs VALUES (1, 'AQ=='); INSERT INTO blobs VALUES (1, '/w==');",
+        dialect=dialect,
     )
-    assert session.table("OUT") == [(1, b"\xff", b"\x01", True)]
+    assert session.table("OUT") == [(1, *extremes, True)]
 
 
 def test_a_lambda_can_use_an_aggregate_of_the_group():
@@ -285,8 +291,8 @@ def test_a_lambda_can_use_an_aggregate_of_the_group():
     assert session.table("OUT") == [("a", [25, 75])]
 
 
-def test_a_pull_query_tells_of_an_expression_that_fails():
-    query = selling("CREATE TABLE out AS SELECT * FROM stock;").plan("SELECT 6 / pieces FROM out;")
-    rows = pull_rows(query.steps)([("tea",), ("jam",)], [(2,), (0,)], [0, 0], failures := [])
+def test_a_pull_query_of_ksqldb_tells_of_an_expression_that_fails():
+    query = selling("CREATE TABLE out AS SELECT * FROM stock;", dialect="ksqldb").plan("SELECT 6 / pieces FROM out;")
+    rows = pull_rows(query)([("tea",), ("jam",)], [(2,), (0,)], [0, 0], failures := [])
     assert rows == [(3,), (None,)]
     assert [(index, str(error)) for index, error in failures] == [(1, "6 / PIECES: division by zero")]

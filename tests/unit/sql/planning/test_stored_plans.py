@@ -17,7 +17,7 @@ STORES = ("q1-aggregate", "aggregate", "aggregate-values")
 
 @pytest.fixture
 def session():
-    session = Session()
+    session = Session(dialect="ksqldb")
     for line in STORED:
         session.apply(decode_change(line))
     session.send("LANDS", "de", ("EUR",))
@@ -44,6 +44,15 @@ def test_they_give_the_same_rows(session):
     assert session.rows("SPENT") == [("ada", 2, 500)]
     assert session.rows("CURRENCIES") == [("ada", "EUR")]
     assert session.rows("RESIDENTS") == [("de", 1)]
+
+
+def test_they_keep_the_ways_of_ksqldb(session):
+    session.send("ORDERS", 3, (None, ["tea"], 1, 71_000), 71_000)
+    session.send("ORDERS", 4, None, 72_000)
+    session.send("PEOPLE", "ada", None, 73_000)
+    assert {query.dialect_name for query in session.catalog.queries.values()} == {"ksqldb"}
+    assert session.rows("SPENT") == [("ada", 2, 500)]
+    assert session.table("RESIDENTS") == [("de", 0)]
 
 
 def test_they_keep_the_names_of_their_internal_topics(session):
@@ -102,5 +111,5 @@ def test_plans_with_subqueries_and_distinct_keep_their_rows_and_their_state():
 def test_the_plan_of_a_later_release_is_refused():
     change = json.loads(STORED[-1])
     change["query"] |= {"version": PLAN_VERSION + 1, "steps": [{"step": "Teleport"}]}
-    with pytest.raises(SqlError, match="runs plans up to version 1"):
+    with pytest.raises(SqlError, match="runs plans up to version 2"):
         decode_change(json.dumps(change).encode())

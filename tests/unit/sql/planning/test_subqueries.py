@@ -5,7 +5,6 @@ import pytest
 from barnabas.sql.errors import SqlError
 from barnabas.sql.language.parser import parse
 from barnabas.sql.planning import explain, needs
-from barnabas.sql.planning.deviations import deviations
 from tests.support.sql.session import Session
 
 SOURCES = """
@@ -40,11 +39,12 @@ def test_table_functions_in_and_around_a_subquery_multiply():
     assert [row for row, _ in rows] == [(1, 7), (1, 8), (2, 7), (2, 8)]
 
 
-def test_an_empty_record_gets_the_key_of_a_renamed_column():
+@pytest.mark.parametrize(("dialect", "values"), [("ksqldb", (None,)), ("standard", ("north", None, None))])
+def test_an_empty_record_gets_the_key_of_a_renamed_column(dialect, values):
     select = "SELECT * FROM (SELECT shop AS item, item AS shop, cents FROM sales) PARTITION BY UCASE(item)"
-    session = Session(f"{SOURCES} CREATE STREAM x AS {select};")
+    session = Session(f"{SOURCES} CREATE STREAM x AS {select};", dialect=dialect)
     session.send("SALES", "north", None)
-    assert session.rows("X") == [("NORTH", None)]
+    assert session.rows("X") == [("NORTH", *values)]
 
 
 def test_an_outer_query_filters_open_windows_and_a_pull_query_finds_them():
@@ -101,13 +101,6 @@ def test_a_replaced_query_goes_on_with_the_state_of_its_subquery():
     for item in "tea", "jam":
         session.send("SALES", "a", (item, 1))
     assert session.table("X") == [("a", 2, -2)]
-
-
-def test_warnings_see_into_subqueries_and_use_the_readers_names():
-    inner = "SELECT item AS name, pieces, 1 AS one FROM stock WHERE pieces NOT IN (1)"
-    select = f"SELECT * FROM sales JOIN ({inner}) t ON item = name WHERE one NOT IN (2) AND t.name NOT IN ('a')"
-    found = deviations(Session(SOURCES).plan(f"{select} EMIT CHANGES;").plan.steps)
-    assert [it.partition(" is NULL")[0] for it in found] == ["NOT IN is true if PIECES", "NOT IN is true if T.NAME"]
 
 
 def test_the_deepest_statement_runs():

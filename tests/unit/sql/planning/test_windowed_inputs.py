@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from barnabas.client.partitioner import partition_for_key
+from barnabas.sql.dialect import STANDARD
 from barnabas.sql.execution import build, build_push, codecs_of
 from barnabas.streams import App, Windowed
 from barnabas.streams.errors import MisplacedKeys
@@ -21,7 +22,7 @@ def census_of(window):
     build(session.run(f"CREATE TABLE w AS SELECT k, COUNT(*) n FROM s WINDOW {window} GROUP BY k;").query, writer)
     build_push(session.plan("SELECT n, COUNT(*) c FROM w GROUP BY n EMIT CHANGES;"), reader, print)
     (sink,) = (it.sink for it in writer.topology().nodes if it.sink and it.sink.topic == "W")
-    serde = codecs_of(session.catalog.sources["W"])[0]
+    serde = codecs_of(session.catalog.sources["W"], dialect=STANDARD)[0]
     keys = [serde.encode(Windowed((f"k{n}",), at, at + 1000)) for n in range(20) for at in range(0, 9000, 1000)]
     return CopartitionCheck(reader.topology(), {"W": COUNT}, ""), {
         key: sink.partition(key, None, COUNT) for key in keys

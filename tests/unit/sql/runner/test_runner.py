@@ -111,8 +111,8 @@ def test_columns_from_a_schema_in_the_input_file():
     assert printed(run(script, {"value": {"km": 2}}, topics=topics))[0]["value"] == {"km": 2.0}
 
 
-def test_a_bad_record_is_skipped_with_a_warning():
-    result = run(trips() + COPY, {"value": {"km": "far"}}, {"value": {"km": 1}})
+def test_ksqldb_skips_a_bad_record_with_a_warning():
+    result = run("SET 'barnabas.sql.dialect'='ksqldb';" + trips() + COPY, {"value": {"km": "far"}}, {"value": {"km": 1}})
     assert [each["value"] for each in printed(result)] == [{"KM": 1}]
     assert re.search("topic trips, partition 0, offset 0: .*KM: 'far' is not", result.warnings[0])
 
@@ -168,3 +168,19 @@ def test_files_as_other_editors_save_them(tmp_path, capsys, encoding, end):
         file.write_bytes(text.replace("\n", end).encode(encoding))
     run_test(*files)
     assert capsys.readouterr().out == OUTPUT
+
+
+def test_a_query_that_stops_fails_the_test_unless_the_dialect_is_that_of_ksqldb(command, monkeypatch, capsys):
+    statements = trips() + "CREATE STREAM out AS SELECT id, 6 / km AS x FROM trips;"
+    inputs = json.dumps({"inputs": [{"topic": "trips", "value": {"km": km}} for km in (2, 0)]})
+    with pytest.raises(CommandError, match=r'CSAS_OUT_1 stops at input 2, .*"km":0.*division by zero'):
+        command(statements, inputs)
+    command("SET 'barnabas.sql.dialect'='ksqldb';" + statements, inputs)
+    by_statement = capsys.readouterr()
+    assert '{"X": null}' in by_statement.out
+    monkeypatch.setenv("BARNABAS_SQL_DIALECT", "ksqldb")
+    command(statements, inputs)
+    assert capsys.readouterr() == by_statement
+    monkeypatch.setenv("BARNABAS_SQL_DIALECT", "ksql")
+    with pytest.raises(CommandError, match="must be standard or ksqldb"):
+        command(statements, inputs)
