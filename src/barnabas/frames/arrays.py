@@ -65,7 +65,8 @@ def merged(one: pa.DataType, other: pa.DataType) -> pa.DataType:
         return max(one, other, key=lambda each: each.bit_width)
     if both(lambda each: types.is_signed_integer(each) or types.is_floating(each)):
         return pa.float64()
-    if both(types.is_decimal):
+    if both(lambda each: types.is_signed_integer(each) or types.is_decimal(each)):
+        one, other = (each if types.is_decimal(each) else pa.decimal128(19, 0) for each in (one, other))
         scale = max(one.scale, other.scale)
         digits = max(one.precision - one.scale, other.precision - other.scale) + scale
         return pa.decimal128(min(digits, MAX_DIGITS), scale)

@@ -25,5 +25,9 @@ class ColumnMismatch(_RecordError):
     """The record at `topic`, `partition` and `offset` has a field or a type that the sample did not show."""
 
 
+class QueryError(Exception):
+    """DuckDB refuses the query, or it names no topic, or its result would be wrong."""
+
+
 class RecordsGone(ClientError):
     """Records of the scan were deleted after `scan` had returned. A new scan reads what the topic has now."""

@@ -62,6 +62,11 @@ class Wording:
         return re.search(_word(name) + after, self._text, flags) is not None
 
 
+def quoted(name: str) -> str:
+    """Any name may be a keyword."""
+    return '"{}"'.format(name.replace('"', '""'))
+
+
 def has_word(text: str, name: str) -> bool:
     return re.search(_word(name), text) is not None
 

@@ -13,8 +13,11 @@ import duckdb
 import pyarrow as pa
 
 from barnabas.client.errors import ClientError
-from barnabas.frames.names import Wording, alike_in, has_word
+from barnabas.frames.csv_files import loaded, mentions
+from barnabas.frames.errors import QueryError
+from barnabas.frames.names import Wording, alike_in, has_word, quoted
 from barnabas.frames.scanning import Scan
+from barnabas.frames.text_columns import View, check
 
 _SETTINGS: Final[Mapping[str, Any]] = {"autoinstall_known_extensions": False, "python_enable_replacements": False}
 _MISSING: Final = re.compile(r"Table with name (.+?) does not exist!")
@@ -24,10 +27,6 @@ _QUOTED: Final = re.compile(r'"([\w.-]*\.[\w.-]*)"')
 _SHOW: Final = re.compile(r"\s*show\s+(all\s+)?(tables|topics)[\s;]*", re.IGNORECASE)
 _INSTALL: Final = re.compile(r"\b(install|update\s+extensions)\b", re.IGNORECASE)
 _HOW_TO_INSTALL: Final = """python -c 'import duckdb; duckdb.install_extension("NAME")'"""
-
-
-class QueryError(Exception):
-    """DuckDB refuses the query, or it names no topic."""
 
 
 class UnknownColumn(QueryError):
@@ -48,7 +47,8 @@ class _Table:
         self._schema: Final = pa.schema(wording.told_apart(pa.struct(scan.schema), self._renamed))
         self.is_sampled: Final = scan._is_sampled
         self.has_guessed: Final = scan._has_guessed
-        self.error: ClientError | None = None
+        self.mixed: Final = dict(scan._rows.mixed)
+        self.error: ClientError | QueryError | None = None
 
     def warnings(self, scanned: str | None) -> Iterator[str]:
         """About the fields that the query names, and the columns that its plans read. None stands for all."""
@@ -74,10 +74,18 @@ class _Table:
     def _batches(self) -> Iterator[pa.RecordBatch]:
         try:
             with closing(self._scan._batches()) as batches:
-                yield from map(self._with_new_names, batches) if self._renamed else batches
-        except ClientError as error:
+                for batch in batches:
+                    self._check_sample()
+                    yield self._with_new_names(batch) if self._renamed else batch
+        except (ClientError, QueryError) as error:
             self.error = error
             raise
+
+    def _check_sample(self) -> None:
+        """The statements were checked only for the mixed columns that the sample had shown."""
+        for path, text in list(self._scan._rows.mixed.items()):
+            if path not in self.mixed and self._wording.may_use(path):
+                raise UnknownColumn(text, [self._scan._extent.topic])
 
     def _with_new_names(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         columns = [each.view(type) for each, type in zip(batch.columns, self._schema.types, strict=True)]
@@ -92,6 +100,9 @@ class Database:
         self._topics: Final = topics
         self._scan: Final = scan
         self._tables: Final[dict[str, _Table]] = {}
+        self._files: Final[dict[str, View]] = {}
+        self._views: Final[list[View]] = []
+        """Of the topics and the files."""
         self._wording = Wording("")
         self._scanned: str | None = ""
         self._connection: Final = duckdb.connect(config={**_SETTINGS, "temp_directory": str(scratch)})
@@ -119,7 +130,7 @@ class Database:
             if _SHOW.fullmatch(text):
                 yield self._connection.from_arrow(pa.table({"name": pa.array(sorted(self._topics), pa.string())}))
                 return
-            for statement in self._connection.extract_statements(text):
+            for statement in self._connection.extract_statements(self._with_files(text)):
                 is_about_extensions = statement.type.name in ("LOAD", "UPDATE_EXTENSIONS")
                 if is_about_extensions and _INSTALL.search(statement.query):
                     raise QueryError(
@@ -135,7 +146,10 @@ class Database:
                     raise table.error from None
             if isinstance(error, OSError) and error.errno:
                 raise
-            problem = "\n".join([str(error), *self.warnings])
+            files = (each for file in self._files.values() for each in file.doubts.items())
+            problem = "\n".join(
+                [str(error), *self.warnings, *(it for path, it in files if self._wording.may_use(path))]
+            )
             if isinstance(error, duckdb.BinderException):
                 is_unknown = _NO_COLUMN.search(str(error))
                 sampled = [
@@ -146,8 +160,18 @@ class Database:
         finally:
             self._connection.close()
 
+    def _with_files(self, text: str) -> str:
+        """Loads the CSV files, and puts their tables in the place of their names."""
+        for mention in reversed(list(mentions(self._connection, text, self._topics))):
+            if mention.name not in self._files:
+                self._files[mention.name] = loaded(self._connection, f"_csv_{len(self._files)}", mention)
+                self._add_view(self._files[mention.name])
+            text = text[: mention.start] + self._files[mention.name].name + text[mention.end :]
+        return text
+
     def _run(self, statement: Any) -> duckdb.DuckDBPyRelation | None:
         while True:
+            check(self._connection, statement.query, self._views)
             try:
                 return self._connection.sql(statement)
             except duckdb.CatalogException as error:
@@ -187,5 +211,11 @@ class Database:
 
     def _add(self, topic: str) -> None:
         if topic not in self._tables:
-            self._tables[topic] = _Table(self._scan(topic), self._wording)
-            self._connection.register(topic, self._tables[topic])
+            scan = self._scan(topic)
+            self._tables[topic] = table = _Table(scan, self._wording)
+            self._connection.register(f"scan of {topic}", table)
+            self._add_view(View(quoted(topic), f'FROM "scan of {topic}"', scan.schema, table.mixed, is_temporary=True))
+
+    def _add_view(self, view: View) -> None:
+        self._views.append(view)
+        view.create(self._connection)

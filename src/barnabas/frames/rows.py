@@ -17,6 +17,7 @@ from barnabas.frames.arrays import Misfit, conformed, fields_of
 from barnabas.frames.errors import SAMPLE_ALL, SKIP, BadRecord, ColumnMismatch
 from barnabas.frames.formats.decoder import Decoder, Format
 from barnabas.frames.formats.windows import KeyDecoder
+from barnabas.frames.names import quoted
 from barnabas.schemas.json.inference import Path
 
 KEY, TIMESTAMP, PARTITION, OFFSET, HEADERS, TOMBSTONE = RECORD_COLUMNS = (
@@ -24,7 +25,7 @@ KEY, TIMESTAMP, PARTITION, OFFSET, HEADERS, TOMBSTONE = RECORD_COLUMNS = (
 )  # fmt: skip
 WHOLE_VALUE: Final = "value"
 HEADERS_TYPE: Final = pa.list_(pa.struct({"key": pa.string(), "value": pa.binary()}))
-_CASTS: Final = {"integer": "TRY_CAST({} AS HUGEINT)", "fraction": "TRY_CAST({} AS DOUBLE)"}
+_CAST: Final = "TRY_CAST({} AS DOUBLE)"
 _TYPES: Final = {
     TIMESTAMP: pa.timestamp("ms", "UTC"),
     PARTITION: pa.int32(),
@@ -43,6 +44,8 @@ class Rows:
         self._values: Final = values if columns is None or not set(columns) <= set(RECORD_COLUMNS) else None
         self.doubts: Final[dict[Path, str]] = {}
         """What the guess has done to a column, or to a field in it."""
+        self.mixed: Final[dict[Path, str]] = {}
+        """The doubts about columns that hold numbers as text."""
 
     @property
     def lacks_values(self) -> bool:
@@ -57,6 +60,11 @@ class Rows:
     def renamed(self) -> dict[str, str]:
         """For each field that has the name of a record's own column, the column that it gets instead."""
         return {} if self._values is None else _renamed(self._values.type)
+
+    @property
+    def type(self) -> pa.DataType:
+        """Of the keys and the values together, so far."""
+        return pa.struct({each.part: each.type for each in (self._keys, self._values) if each is not None})
 
     @property
     def has_decoders(self) -> bool:
@@ -83,7 +91,9 @@ class Rows:
                 path = (KEY, *doubt.path) if is_key else _path_in_columns(doubt.path, decoder.type)
                 if path not in self.doubts and (self._columns is None or path[0] in self._columns):
                     location = _location_of(doubt.example, parts, is_key)
-                    self.doubts[path] = doubt.text(".".join(path), location, _CASTS, ".".join(map(_quoted, path)))
+                    self.doubts[path] = doubt.text(".".join(path), location, _CAST, ".".join(map(quoted, path)))
+                    if doubt.has_numbers:
+                        self.mixed[path] = self.doubts[path]
 
     def schema(self, topic: str) -> pa.Schema:
         """Raises ConfigurationError if a chosen column does not exist."""
@@ -153,11 +163,6 @@ def _path_in_columns(path: Path, values: pa.DataType) -> Path:
     if path and types.is_struct(values):
         return (_renamed(values).get(path[0], path[0]), *path[1:])
     return (WHOLE_VALUE, *path)
-
-
-def _quoted(name: str) -> str:
-    """Any name may be a keyword."""
-    return '"{}"'.format(name.replace('"', '""'))
 
 
 def _location_of(content: bytes, parts: Sequence[Columns], is_key: bool) -> str:

@@ -109,8 +109,8 @@ def scan(
         extent = thread.call(lambda consumer: fix_extent(consumer, topic, numbers, first, last))
         if rows.has_decoders:
             rows.learn(_sample(thread, extent, sample or SAMPLE))
-            for part in source.read(extent) if sample is None else ():
-                rows.learn([part])
+            if sample is None:
+                _learn_all(rows, source, extent)
         if rows.lacks_values and (first, last) != (None, None):  # a quiet hour has the same columns as any other
             whole = thread.call(lambda consumer: fix_extent(consumer, topic, numbers, None, None))
             rows.learn(_sample(thread, whole, sample or SAMPLE))
@@ -254,6 +254,16 @@ def _sample(thread: ClientThread[Consumer], extent: Extent, size: int) -> Iterat
         ends = {partition: min(end, late[partition]) for partition, end in ends.items()}
     yield from read({partition: range(span.start, ends[partition]) for partition, span in spans.items()}, share)
     yield from read({partition: range(span.start, ends[partition])[-share:] for partition, span in spans.items()})
+
+
+def _learn_all(rows: Rows, source: _Source, extent: Extent) -> None:
+    """Nobody counts the digits of floats, so a column that turns into decimals needs another pass."""
+    while True:
+        before = rows.type
+        for part in source.read(extent):
+            rows.learn([part])
+        if rows.type in (before, with_strings_for(pa.types.is_decimal, rows.type)):
+            return
 
 
 def _latest(parts: Generator[Columns], values: Decoder, operations: Decoder, skips: bool) -> dict[int, BitMap64]:

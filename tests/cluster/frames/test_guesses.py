@@ -7,6 +7,7 @@ import json
 import random
 import re
 import shlex
+from decimal import Decimal
 from functools import partial
 
 import pandas as pd
@@ -59,7 +60,7 @@ def send(kafka, topic, records):
 
 def query(kafka, text, *options):
     done = run_here("query", text, *options, "--json", "--bootstrap", kafka.bootstrap)
-    return list(map(json.loads, done.stdout.splitlines())), " ".join(done.stderr.split())
+    return [json.loads(line, parse_float=Decimal) for line in done.stdout.splitlines()], " ".join(done.stderr.split())
 
 
 def plain(value):
@@ -68,6 +69,8 @@ def plain(value):
         return sorted((name.upper(), plain(each)) for name, each in value.items() if each is not None)
     if isinstance(value, list):
         return list(map(plain, value))
+    if isinstance(value, Decimal):
+        return int(value) if value == int(value) else float(value)
     if isinstance(value, str):
         return float("inf") if value == "Infinity" else value.replace("\ud83d", "\ufffd")
     return [value, "boolean"] if isinstance(value, bool) else value
@@ -104,6 +107,7 @@ def test_each_reader_gives_the_value_or_names_the_field(kafka, topic, oddity, of
         "sql": partial(trio.run, by_sql, kafka, topic, tmp_path),
     }
     wrong = {}
+    records = json.loads(json.dumps(records).replace('""', "null"))  # among numbers, that is what it means
     for reader, read in readers.items():
         rows, said = read()
         is_exact = [plain(without_record_columns(row)) for row in rows] == list(map(plain, records))
@@ -114,8 +118,8 @@ def test_each_reader_gives_the_value_or_names_the_field(kafka, topic, oddity, of
 
 
 def test_a_column_of_text_is_named_with_an_offset_and_a_cast_only_if_the_query_uses_it(kafka, topic):
-    send(kafka, topic, [{"id": 1, "amount": each} for each in (999, 1000, "")])
-    said = query(kafka, f"SELECT max(amount) FROM {topic}")[1]
+    send(kafka, topic, [{"id": 1, "amount": each} for each in (999, 1000, "-")])
+    said = query(kafka, f"SELECT amount FROM {topic}")[1]
     assert f"amount has numbers, but also a string ({topic}-0, offset 2)" in said
     cast = re.search(r"use (.*)\.", said)[1]
     assert query(kafka, f"SELECT max({cast}) AS most FROM {topic}")[0] == [{"most": 1000}]
@@ -183,8 +187,8 @@ def test_a_refused_top_n_or_median_shows_the_query_that_answers_it(kafka, topic,
     ],
 )
 def test_a_query_that_reads_a_field_without_its_name_gets_the_doubt_and_a_cast_that_runs(kafka, topic, text):
-    send(kafka, topic, [{"id": 1, "order": each} for each in (999, 1000, "")])
-    cast = re.search(r"For numbers, use (.*)\.", query(kafka, text.format(topic))[1])[1]
+    send(kafka, topic, [{"id": 1, "order": each} for each in (999, 1000, "-")])
+    cast = re.search(r"For numbers, use (.*?\))", query(kafka, text.format(topic))[1])[1]
     assert query(kafka, f"SELECT max({cast}) AS most FROM {topic}")[0] == [{"most": 1000}]
 
 

@@ -135,7 +135,7 @@ def test_deleted_records_are_not_left_out(kafka, topic):
         ({"n": 1, "error": "full"}, "the field 'error' of the value has no column", "error", "full"),
         ({"n": 1.5}, "the field 'n' of the value is a fraction, but its column is int64", "n", 1.5),
         ({"n": "many"}, "is a string, but its column is int64", "n", "many"),
-        ({"n": 2**64}, "is an integer, but its column is int64", "n", str(2**64)),
+        ({"n": 2**64}, "is an integer, but its column is int64", "n", 2**64),
         ({"at": {"x": 1, "y": 2}}, "the field 'at.y' of the value has no column", "at", {"x": 1, "y": 2}),
         ({"note": 5}, "is an integer, but its column is only null", "note", 5),
     ],

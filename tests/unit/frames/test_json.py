@@ -21,6 +21,8 @@ ROWS = st.lists(st.dictionaries(NAMES, VALUES), min_size=1, max_size=4)
 
 
 def is_kept(sent, found):
+    if sent == "" and found is None:  # among numbers
+        return True
     if isinstance(found, str) and not isinstance(sent, str):
         return json.loads(found) == sent
     if isinstance(sent, dict):

@@ -82,7 +82,8 @@ def query(
         raise CommandError(f"`barnabas query` needs an extra: {install_command('frames')}")
     from barnabas.cli.query.results import publish  # noqa: PLC0415 - the extra `frames`
     from barnabas.frames import ColumnMismatch, Scan, scan  # noqa: PLC0415
-    from barnabas.frames.queries import Database, QueryError, UnknownColumn  # noqa: PLC0415
+    from barnabas.frames.errors import QueryError  # noqa: PLC0415
+    from barnabas.frames.queries import Database, UnknownColumn  # noqa: PLC0415
 
     form = _form(as_json, as_csv, for_spreadsheet, output)
     text = sys.stdin.read().removeprefix("\ufeff") if sql == "-" else sql

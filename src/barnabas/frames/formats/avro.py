@@ -48,7 +48,7 @@ class AvroReader:
         self._node: Final = resolve(type)
         self._type: Final = stored_type(self._node)
         read = BareBytes(type, "plain").content if type.kind == "bytes" else reading.reader(type)
-        fit = fitter(self._type)
+        fit = fitter(self._type, True)
         self._read: Final = (lambda data: fit(read(data))) if _has_cycle(self._node) else read
 
     def learn(self, records: Sequence[bytes]) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Sequence
 from contextlib import suppress
+from functools import reduce
 from itertools import chain
 from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeAlias
 
@@ -65,6 +66,7 @@ class Decoder:
         self._wanted: Final = wanted
         self._plain: Final = JsonReader(None, wanted)
         self._schemas: Final[dict[int | str, Reader | Messages | ValueError]] = {}
+        self._types: Final[dict[Reader, pa.DataType]] = {}
         self._others: Final[dict[Hashable, Reader | None]] = {}
 
     @property
@@ -85,9 +87,16 @@ class Decoder:
             self.type = merged(self.type, self._unstructured(records).type)
             return
         for reader, (indexes, contents) in self._by_reader(records, headers, {}).items():
-            reader.learn(contents)
+            if isinstance(reader, JsonReader):
+                guess = reader.type
+                reader.learn(contents)
+                if reader.type != guess:  # the new guess holds the earlier records too, though not their types
+                    self._types[reader] = pa.null()
+            else:
+                reader.learn(contents)
             for _, array in self._in_halves(reader, indexes, contents, None, {}):
-                self.type = merged(self.type, array.type)
+                self._types[reader] = merged(self._types.get(reader, pa.null()), array.type)
+            self.type = reduce(merged, self._types.values(), pa.null())
 
     @property
     def whole_format(self) -> Format | None:

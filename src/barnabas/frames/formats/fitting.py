@@ -16,6 +16,7 @@ from pyarrow import types
 
 from barnabas.frames.arrays import NO_COLUMN, Misfit, as_text, misfit
 from barnabas.schemas import decimals
+from barnabas.schemas.json.inference import fits_float
 
 Fit: TypeAlias = Callable[[Any], Any]
 
@@ -24,21 +25,22 @@ _KINDS: Final = {dict: "an object", list: "an array", str: "a string", bool: "a 
 
 def holds(column: pa.DataType, values: Sequence[Any]) -> bool:
     try:
-        list(map(fitter(column), values))
+        list(map(fitter(column, True), values))
     except Misfit:
         return False
     return True
 
 
 @lru_cache(1000)
-def fitter(column: pa.DataType) -> Fit:
-    """What makes a value ready for an array of this type. It raises Misfit."""
+def fitter(column: pa.DataType, is_declared: bool) -> Fit:
+    """What makes a value ready for an array of this type. It raises Misfit. Only a declared decimal can be base64."""
     if types.is_string(column):
         return as_text
-    ways = _ways(column)
+    ways = _ways(column, is_declared)
+    is_number = types.is_integer(column) or types.is_floating(column) or types.is_decimal(column)
 
     def fit(value: Any) -> Any:
-        if value is None:
+        if value is None or (is_number and value == ""):
             return None
         try:
             return ways[type(value)](value)
@@ -48,26 +50,27 @@ def fitter(column: pa.DataType) -> Fit:
     return fit
 
 
-def _ways(column: pa.DataType) -> dict[type, Fit]:
+def _ways(column: pa.DataType, is_declared: bool) -> dict[type, Fit]:
     """For each class of values that the type takes, their way into it."""
     if types.is_struct(column):
-        return {dict: partial(_object, {each.name: fitter(each.type) for each in column})}
+        return {dict: partial(_object, {each.name: fitter(each.type, is_declared) for each in column})}
     if types.is_list(column):
-        of_item = fitter(column.value_type)
+        of_item = fitter(column.value_type, is_declared)
         return {list: lambda items: list(map(of_item, items))}
     if types.is_map(column):
-        of_value = fitter(column.item_type)
+        of_value = fitter(column.item_type, is_declared)
         return {dict: lambda entries: {key: of_value(value) for key, value in entries.items()}}
     if types.is_integer(column):
         return {int: partial(_integer, 1 << column.bit_width - 1)}
     if types.is_floating(column):
-        return {float: float, Decimal: float, int: _exact_float}
+        return {float: float, Decimal: _exact_float, int: _exact_float}
     if types.is_binary(column):
         return {bytes: bytes, str: partial(b64decode, validate=True)}
     if types.is_decimal(column):
         number = partial(_decimal, column)
         packed = partial(decimals.from_bytes, scale=column.scale)
-        return {int: number, Decimal: number, str: lambda text: number(packed(b64decode(text, validate=True)))}
+        of_text: dict[type, Fit] = {str: lambda text: number(packed(b64decode(text, validate=True)))}
+        return {int: number, Decimal: number, **(of_text if is_declared else {})}
     return {bool: bool} if types.is_boolean(column) else {}
 
 
@@ -91,8 +94,8 @@ def _integer(limit: int, value: int) -> int:
     return value
 
 
-def _exact_float(value: int) -> float:
-    if float(value) != value:
+def _exact_float(value: int | Decimal) -> float:
+    if not fits_float(value):
         raise OverflowError
     return float(value)
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
+from decimal import Decimal
 from functools import partial
 from typing import Any, Final
 
@@ -13,11 +15,22 @@ from pyarrow import json as arrow_json
 
 from barnabas.frames.formats.fitting import fitter, holds
 from barnabas.frames.formats.meanings import SCALARS, decimal_type, meant, stored_type
-from barnabas.schemas.json.inference import EXACT_IN_FLOAT, Dialect, Doubt, Inference, Kind, Shape
+from barnabas.schemas.json.inference import (
+    DECIMAL_DIGITS,
+    EXACT_IN_FLOAT,
+    Dialect,
+    Doubt,
+    Inference,
+    Kind,
+    Shape,
+    fits_float,
+)
 from barnabas.schemas.json.reading import read_json
 from barnabas.schemas.tree import Node
 
 _FEW: Final = 100
+_LONG_FRACTION: Final = re.compile(rb"(?<![\d.])(?=[\d.]{17})\d+\.\d+(?:[eE][+-]?\d{1,3})?")
+_AS_ZEROS: Final = bytes.maketrans(b"123456789.", b"0" * 10)
 _DIALECT: Final = Dialect(max_columns=2000, max_fields=200, deepest=20)
 _TYPES: Final = {"null": pa.null(), "boolean": pa.bool_(), "integer": pa.int64(), "fraction": pa.float64()}
 _KINDS: Final[dict[Callable[[pa.DataType], bool], Kind]] = {
@@ -37,15 +50,15 @@ class JsonReader:
         self._declared: Final = declared
         self._wanted: Final = wanted
         self._declared_type: Final = pa.null() if declared is None else stored_type(declared, _declared_scalar)
-        self._type = self._declared_type
-        self._inference: Final = Inference[bytes](_DIALECT, _shape_of(self._type))
+        self.type = self._declared_type
+        self._inference: Final = Inference[bytes](_DIALECT, _shape_of(self.type))
 
     @property
     def doubts(self) -> Sequence[Doubt[bytes]]:
         return self._inference.doubts
 
     def learn(self, records: Sequence[bytes]) -> None:
-        if types.is_null(self._type) and len(records) > _FEW:
+        if types.is_null(self.type) and len(records) > _FEW:
             self.learn(records[:: len(records) // _FEW + 1])  # then Arrow can usually confirm the others
         if self._parsed_by_arrow(records) is not None:
             return
@@ -54,16 +67,16 @@ class JsonReader:
             with suppress(ValueError):  # `read` reports it
                 found.append((read_json(data), data))
         objects = [each for each in found if isinstance(each[0], dict)]
-        if types.is_struct(self._type) or (types.is_null(self._type) and 2 * len(objects) > len(found)):
+        if types.is_struct(self.type) or (types.is_null(self.type) and 2 * len(objects) > len(found)):
             found = objects
         self._inference.add([value for value, _ in found], [data for _, data in found])
-        self._type = _type_of(self._inference.shape, self._declared_type)
+        self.type = _type_of(self._inference.shape, self._declared_type)
 
     def read(self, records: Sequence[bytes]) -> pa.Array:
         array = self._parsed_by_arrow(records)
         if array is None:
-            values = list(map(self._object if types.is_struct(self._type) else read_json, records))
-            array = pa.array(list(map(fitter(self._type), values)), self._type)
+            values = list(map(self._object if types.is_struct(self.type) else read_json, records))
+            array = pa.array(list(map(fitter(self.type, self._declared is not None), values)), self.type)
             self._inference.confirm(values, records)
         return meant(array, self._declared)
 
@@ -77,29 +90,38 @@ class JsonReader:
 
     def _parsed_by_arrow(self, records: Sequence[bytes]) -> pa.Array | None:
         """Arrow's parser is ten times as fast. None unless each record has just the known types."""
-        if not records or not _is_native(self._type):
+        if not records or not _is_native(self.type):
             return None
         # In an object of its own, a record cannot be empty or hold two values without an error.
         lines = b'{"v":%b}' % b'}\n{"v":'.join(records)
         reading = arrow_json.ReadOptions(use_threads=False, block_size=len(lines) + 1)
-        parsing = arrow_json.ParseOptions(pa.schema({"v": self._type}), True, unexpected_field_behavior="error")
+        parsing = arrow_json.ParseOptions(pa.schema({"v": self.type}), True, unexpected_field_behavior="error")
         try:
             column = arrow_json.read_json(pa.BufferReader(lines), reading, parsing).column(0)
             column.validate(full=True)
         except pa.ArrowInvalid:
             return None
         array = column.combine_chunks()
-        return array if len(array) == len(records) and not _may_be_rounded(array) else None
+        return array if len(array) == len(records) and not _may_be_rounded(array, lines) else None
 
 
-def _may_be_rounded(array: pa.Array) -> bool:
-    """Arrow's parser rounds a large integer in a column of floats."""
-    if types.is_floating(array.type):
-        bounds = compute.call_function("min_max", [array]).as_py()
-        return any(abs(each or 0) >= EXACT_IN_FLOAT for each in bounds.values())
+def _may_be_rounded(array: pa.Array, text: bytes) -> bool:
+    """Arrow's parser rounds a large integer or a long fraction in a column of floats."""
+    bounds = [compute.call_function("min_max", [each]).as_py() for each in _floats_in(array)]
+    if any(abs(each or 0) >= EXACT_IN_FLOAT for pair in bounds for each in pair.values()):
+        return True
+    if not bounds or b"0" * 17 not in text.translate(_AS_ZEROS):
+        return False
+    fractions = map(bytes.decode, _LONG_FRACTION.findall(text))
+    return not all(repr(float(each)) == each or fits_float(Decimal(each)) for each in fractions)
+
+
+def _floats_in(array: pa.Array) -> list[pa.Array]:
     if types.is_struct(array.type):
-        return any(_may_be_rounded(array.field(index)) for index in range(array.type.num_fields))
-    return types.is_list(array.type) and _may_be_rounded(array.values)
+        return [each for index in range(array.type.num_fields) for each in _floats_in(array.field(index))]
+    if types.is_list(array.type):
+        return _floats_in(array.values)
+    return [array] if types.is_floating(array.type) else []
 
 
 def _shape_of(declared: pa.DataType) -> Shape:
@@ -135,7 +157,9 @@ def _type_of(shape: Shape, declared: pa.DataType) -> pa.DataType:
         return pa.map_(pa.string(), _type_of(shape.items, declared.item_type))
     if shape.kind == "array" and shape.items:
         return pa.list_(_type_of(shape.items, declared.value_type if types.is_list(declared) else pa.null()))
-    return _TYPES.get(shape.kind, pa.string())
+    return (
+        pa.decimal128(DECIMAL_DIGITS, shape.scale) if shape.kind == "decimal" else _TYPES.get(shape.kind, pa.string())
+    )
 
 
 def _declared_scalar(node: Node) -> pa.DataType:

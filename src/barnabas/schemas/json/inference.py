@@ -1,8 +1,9 @@
 """Finds the types of JSON that has no schema, for frames, `barnabas query` and SQL.
 
 A guess never changes or hides a value without saying so. Each place in the JSON gets the narrowest kind that holds all
-its values exactly. If no kind does, the place becomes text, and the inference returns a doubt beside it. A reader gives
-each kind a type of its own, and shows the doubts to its user. It must refuse a later value that the type does not hold.
+its values exactly. An empty string among numbers is null. If no kind holds them, the place becomes text, and the
+inference returns a doubt beside it. A reader gives each kind a type of its own, and shows the doubts to its user. It
+must refuse a later value that the type does not hold.
 """
 
 from __future__ import annotations
@@ -15,7 +16,9 @@ from itertools import chain, pairwise
 from typing import Any, Final, Generic, Literal, TypeAlias, TypeVar
 
 T = TypeVar("T")
-Kind: TypeAlias = Literal["null", "boolean", "integer", "fraction", "string", "array", "object", "map", "text"]
+Kind: TypeAlias = Literal[
+    "null", "boolean", "integer", "fraction", "decimal", "string", "array", "object", "map", "text"
+]
 Path: TypeAlias = tuple[str, ...]
 """The names of fields. Arrays and maps add nothing."""
 
@@ -23,10 +26,13 @@ SAMPLE: Final = 10_000
 """The records that a reader takes from the start and the end of a topic's partitions."""
 EXACT_IN_FLOAT: Final = 2**53
 """A float holds every integer below this."""
+DECIMAL_DIGITS: Final = 38
+"""The precision of the kind decimal."""
 MERGED: Final = "its column reads each of them"
 """The effect of several spellings."""
 
 _RECENT: Final = 100
+_SURE_DIGITS: Final = 15
 _INTEGERS: Final = range(-(2**63), 2**63)
 _KINDS: Final[dict[type, Kind]] = {
     bool: "boolean",
@@ -64,13 +70,13 @@ class Doubt(Generic[T]):
     found: str
     effect: str
     example: T
-    cast: Literal["integer", "fraction"] | None = None
-    """The numbers that a cast would make of the column."""
+    has_numbers: bool = False
+    """Whether the column has numbers as text, so that a query must not sort or compare it."""
     is_item: bool = False
 
-    def text(self, name: str, place: str, casts: dict[str, str], operand: str) -> str:
-        """`operand` is the field as a query writes it. `casts` has the reader's casts, with {} for their operand."""
-        cure = f" For numbers, use {casts[self.cast].format('...' if self.is_item else operand)}." if self.cast else ""
+    def text(self, name: str, place: str, cast: str, operand: str) -> str:
+        """`operand` is the field as a query writes it. `cast` makes a number, and has {} for its operand."""
+        cure = f" For numbers, use {cast.format('...' if self.is_item else operand)}." if self.has_numbers else ""
         return f"The field {name} has {self.found} ({place}), so {self.effect}.{cure}"
 
 
@@ -88,14 +94,21 @@ class Shape:
     is_too_large: bool = False
     exceeds_integers: bool = False
     exceeds_floats: bool = False
+    blanks: int = 0
+    """How many of its strings are empty."""
+    whole_digits: int = 0
+    scale: int = 0
+    """The most digits that a number has before its point, and after it."""
 
     @property
     def kind(self) -> Kind:
         kinds = set(self.counts)
-        if self.is_too_large or self.exceeds_integers:
+        if self.is_too_large:
             return "text"
-        if kinds == _NUMBERS:
-            return "text" if self.exceeds_floats else "fraction"
+        if kinds & _NUMBERS and kinds - _NUMBERS <= ({"string"} if 0 < self.blanks == self.counts["string"] else set()):
+            if not (self.exceeds_floats if "fraction" in kinds else self.exceeds_integers):
+                return "fraction" if "fraction" in kinds else "integer"
+            return "decimal" if self.whole_digits + self.scale <= DECIMAL_DIGITS else "text"
         if len(kinds) != 1:
             return "text" if kinds else "null"
         return "map" if self.is_map else kinds.pop()
@@ -118,6 +131,7 @@ class Inference(Generic[T]):
     def confirm(self, values: Sequence[Any], records: Sequence[T]) -> None:
         """A quicker `add` for values that a reader's types have taken. Only a string takes another kind."""
         if not _keeps_strings(self.shape, values):
+            _settle(self.shape)
             self.add(values, records)
 
     def _widen(self, shape: Shape, values: Sequence[Any], depth: int) -> None:
@@ -129,11 +143,9 @@ class Inference(Generic[T]):
         shape.declared = None
         for each, count in classes.items():
             shape.counts[_KINDS[each]] += count
-        if int in classes:
-            integers = values if len(classes) == 1 else [each for each in values if type(each) is int]
-            if max(max(integers), -min(integers)) > EXACT_IN_FLOAT:
-                shape.exceeds_integers |= any(map(_exceeds_integers, integers))
-                shape.exceeds_floats |= any(map(_exceeds_floats, integers))
+        if str in classes:
+            shape.blanks += values.count("")
+        _measure(shape, [each for each in values if type(each) in (int, Decimal, float)])
         if shape.kind not in ("array", "object", "map"):
             return
         if depth >= self._dialect.deepest:
@@ -194,6 +206,16 @@ def alike(names: Iterable[str]) -> list[list[str]]:
     return [each for each in groups.values() if len(each) > 1]
 
 
+def fits_float(number: int | Decimal) -> bool:
+    """Whether a float gives the number back: in its shortest form, or with as many digits, as C's %.17g writes it."""
+    near = float(Decimal(number))
+    if isinstance(number, int):
+        return near == number
+    if len(text := str(number)) <= _SURE_DIGITS and "E" not in text:
+        return True
+    return number in (Decimal(repr(near)), Decimal(f"{near:.{len(number.as_tuple().digits) - 1}e}"))
+
+
 def noun(value: object) -> str:
     """The kind of a value that is not null, such as "a number"."""
     return _noun(_KINDS[type(value)])
@@ -234,12 +256,32 @@ def _frequent(objects: Sequence[dict[str, Any]], names: dict[str, str], limit: i
     return set(sorted(counts, key=lambda name: (name not in recent, -counts[name]))[:limit])
 
 
-def _exceeds_integers(value: object) -> bool:
-    return type(value) is int and value not in _INTEGERS
+def _measure(shape: Shape, numbers: Sequence[int | Decimal | float]) -> None:
+    if integers := [each for each in numbers if isinstance(each, int)]:
+        largest = max(max(integers), -min(integers))
+        shape.whole_digits = max(shape.whole_digits, Decimal(largest).adjusted() + 1)
+        if largest > EXACT_IN_FLOAT:
+            shape.exceeds_integers |= any(each not in _INTEGERS for each in integers)
+            shape.exceeds_floats |= any(map(_exceeds_floats, integers))
+    for each in numbers if len(integers) < len(numbers) else ():
+        if isinstance(each, float):  # NaN or an infinity, which no decimal holds
+            shape.whole_digits = max(shape.whole_digits, DECIMAL_DIGITS + 1)
+        elif isinstance(each, Decimal):
+            shape.whole_digits = max(shape.whole_digits, each.adjusted() + 1)
+            shape.scale = max(shape.scale, -int(each.as_tuple().exponent))
+            shape.exceeds_floats |= not fits_float(each)
 
 
 def _exceeds_floats(value: object) -> bool:
-    return type(value) is int and (value not in _INTEGERS or float(value) != value)
+    return isinstance(value, int | Decimal) and not fits_float(value)
+
+
+def _settle(shape: Shape) -> None:
+    """A reader has given out the empty strings of a column of strings, so they can no longer become nulls."""
+    if shape.kind == "string":
+        shape.blanks = 0
+    for inner in filter(None, (*shape.fields.values(), shape.items)):
+        _settle(inner)
 
 
 def _items_of(value: Any) -> Iterable[Any]:
@@ -263,19 +305,16 @@ def _about_text(trail: Sequence[Shape], path: Path, values: Sequence[Any], recor
     nouns = Counter[str]()
     for kind, count in shape.counts.items():
         nouns[_noun(kind)] += count
-    cast: Literal["integer", "fraction"] | None = "fraction" if "a number" in nouns else None
+    has_numbers = "a number" in nouns
     if shape.is_too_large:
         found, example = "too many names or levels for columns", parts[0][1]
     elif len(nouns) > 1:
-        odd, example = min(parts, key=lambda each: nouns[noun(each[0])])
+        odd, example = min(parts, key=lambda each: (each[0] == "", nouns[noun(each[0])]))
         usual = next(each for each, _ in nouns.most_common() if each != noun(odd))
         found = f"{usual.split()[1]}s, but also {noun(odd)}"
-    elif "fraction" in shape.counts:
-        found = "fractions, but also an integer that a float would round"
-        example = min(parts, key=lambda each: not _exceeds_floats(each[0]))[1]
     else:
-        found, cast = "an integer beyond 64 bits", "integer"
-        example = min(parts, key=lambda each: not _exceeds_integers(each[0]))[1]
-    effect = "its column is text, which sorts 999 after 1000" if cast else "its column is text, with JSON in it"
+        found = f"numbers that neither a float nor a decimal of {DECIMAL_DIGITS} digits holds"
+        example = min(parts, key=lambda each: not _exceeds_floats(each[0]))[1]
+    effect = "its column is text" if has_numbers else "its column is text, with JSON in it"
     is_item = any(inner is outer.items for outer, inner in pairwise(trail))
-    return Doubt(path, found, effect, example, cast, is_item)
+    return Doubt(path, found, effect, example, has_numbers, is_item)
