@@ -12,8 +12,9 @@ These functions are built in, and you can [add your own](own-functions.md). `SHO
 `DESCRIBE FUNCTION name` explains one.
 
 Unless its description says otherwise, a function gives NULL if an argument is NULL, and an aggregate skips that row.
-A call that fails gives NULL too. [Types and expressions](types.md) has these rules, the date patterns, the regular
-expressions and the limits. Positions count from 1, and a character is a Unicode code point.
+A call that fails [stops its query](types.md#when-a-row-fails). [Types and expressions](types.md) has the date patterns,
+the regular expressions, the limits, and the results in [ksqlDB's dialect](types.md#ksqldbs-dialect). Positions count
+from 1, and a character is a Unicode code point.
 
 | in a signature | means |
 |---|---|

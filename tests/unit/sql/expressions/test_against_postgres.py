@@ -82,6 +82,8 @@ FORMS = {
     ],
 }
 CAUSES = re.compile(r"division by zero|does not fit|is not an? |has no result|must not be")
+SPARED = re.compile(r"[+|=] NULL|WHEN NULL| IN \(|BETWEEN")
+"""Here PostgreSQL may leave out an operand that fails. The standard allows both."""
 ONLY_HERE = re.compile(r"NaN does not fit|NaN is not a DECIMAL|Infinity is not a DECIMAL|does not fit into 64 bits")
 """PostgreSQL's decimals hold NaN and sums beyond 64 bits."""
 
@@ -146,8 +148,8 @@ def check(connection, ours, theirs, rows, *, is_nested):
         got, wanted = our_result(evaluate, row), their_result(connection, theirs, f"id = {at}")
         if is_nested and isinstance(wanted, Exception):
             continue  # which operands are computed is each engine's choice
-        if is_nested and "NULL)" in ours and isinstance(got, Exception) and CAUSES.search(str(got)):
-            continue  # PostgreSQL drops an operation with a literal NULL before it reads a row
+        if is_nested and SPARED.search(ours) and isinstance(got, Exception) and CAUSES.search(str(got)):
+            continue
         assert agrees(got, wanted), (ours, got, wanted, dict(zip(COLUMNS, row, strict=True)))
         values += got is not None and not isinstance(got, Exception)
         if isinstance(got, bool):

@@ -50,6 +50,7 @@ PLAIN = {
     "CORRELATION(n, x)": correlation,
     "COUNT_DISTINCT(a)": lambda rows: len(set(map(tuple, present(rows, 4)))),
     "COLLECT_LIST(m)": lambda rows: [row[2] for row in rows],
+    "COLLECT_LIST(s)": lambda rows: [row[3] for row in rows],
     "COLLECT_SET(s)": lambda rows: list(dict.fromkeys(row[3] for row in rows)),
     "HISTOGRAM(s)": lambda rows: dict(Counter(present(rows, 3))),
     "ATTR(s)": lambda rows: rows[0][3] if len({row[3] for row in rows}) == 1 else None,
@@ -249,4 +250,7 @@ def test_stored_states_of_the_standard_dialect_keep_their_bytes():
     calls = ["SUM(m)", "SUM(x)", "AVG(n)", "STDDEV_SAMP(n)", "ATTR(s)", "COUNT_DISTINCT(s)"]
     functions = compile_aggregates(list(map(parse_expression, calls)), columns_of(DECLARED), print, STANDARD)
     state = folded(functions, [[4, 0.5, Decimal("1.5"), "a", None]])
-    assert functions.encode(state).hex() == "@@"
+    assert functions.encode(state).hex() == (
+        "969201c70301312e359201930000cb3fe000000000000092010493d40131d40134d501313681c402a16101"
+        "c4103b4903fd144659dbbae4c337b5e78d68"
+    )

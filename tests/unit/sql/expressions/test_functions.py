@@ -159,6 +159,27 @@ FILTER(ARRAY[1, NULL], x => x > 0) -> [1]
 REDUCE(ARRAY[0.25, 0.5], CAST(0 AS DECIMAL(4, 2)), (s, x) => s + x) -> Decimal('0.75')
 REDUCE(CAST(NULL AS ARRAY<INT>), 7, (s, x) => s + x) -> 7
 REDUCE(ARRAY[1], CAST(NULL AS INT), (s, x) => x) -> None
+standard: TO_JSON_STRING(ARRAY[1E10, 'NaN'::DOUBLE]) -> '[1.0E10,"NaN"]'
+standard: ARRAY_SORT(ARRAY['NaN'::DOUBLE, 2E0, 1E0]) -> [1.0, 2.0, nan]
+standard: TO_JSON_STRING(TIME '09:30:00.250') -> '"09:30:00.250"'
+standard: JSON_RECORDS('{"a": null}') -> {'a': None}
+ksqldb: JSON_RECORDS('{"a": null}') -> {'a': 'null'}
+standard: ROUND(-2.5E0) -> -3.0
+ksqldb: ROUND(-2.5E0) -> -2
+standard: LOG(100) -> 2.0
+ksqldb: LOG(100) = LN(100) -> True
+standard: 'a' || NULL -> None
+ksqldb: 'a' || NULL -> 'a'
+ksqldb: SUBSTR('teapot', -5, 2) -> 'ea'
+standard: NULLIF('NaN'::DOUBLE, 'NaN'::DOUBLE) -> None
+ksqldb: NULLIF(0E0 / 0, 0E0 / 0) -> nan
+ksqldb: POW(0, -1) -> inf
+ksqldb: INITCAP('earl GREY-blend') -> 'Earl Grey-blend'
+ksqldb: INSTR(NULL, 'an') -> 0
+ksqldb: ARRAY_JOIN(ARRAY[5, NULL, 6]) -> '5,null,6'
+ksqldb: GENERATE_SERIES(3, 1) -> [3, 2, 1]
+ksqldb: FORMAT_DATE(PARSE_TIMESTAMP('2026-02-30', 'yyyy-MM-dd')::DATE, 'YYYY-MM-DD') -> '2026-02-59'
+FORMAT_DATE(FROM_DAYS(40), 'YYYY-ww MMM') -> '1970-07 Feb'
 standard: ROUND(-2.5) -> Decimal('-3')
 standard: ROUND(0.49999999999999994E0) -> 0.0
 standard: LPAD('a', 3, '') -> 'a'
@@ -217,6 +238,13 @@ ksqldb: GENERATE_SERIES(1, 5, -1) -> do not lead
 ksqldb: TRANSFORM(ARRAY[1, NULL], x => x + 1) -> met NULL
 TRANSFORM(ARRAY[1, 0], x => 1 / x) -> division by zero
 TRANSFORM(MAP('a' := 1, 'A' := 2), (k, v) => UCASE(k), (k, v) => v) -> same key
+standard: REGEXP_EXTRACT(CONCAT('('), 'a'::TEXT) -> not a regular expression
+standard: PARSE_DATE('2026-25-12', 'yyyy-MM-dd') -> '2026-25-12' is not a date
+standard: PARSE_DATE('2026-02-30', 'yyyy-MM-dd') -> '2026-02-30' is not a date
+standard: PARSE_DATE('2026-400', 'yyyy-DDD') -> has only 365 days
+standard: PARSE_TIMESTAMP('2026-02-30 10', 'yyyy-MM-dd HH') -> '2026-02-30 10' is not a date
+standard: STRINGTODATE('2026-04-31', 'yyyy-MM-dd') -> '2026-04-31' is not a date
+standard: FROM_BYTES(TO_BYTES('ff', 'hex'), 'utf8') -> is not utf8
 standard: SQRT(-1) -> it has no result for -1.0
 standard: EXP(1000) -> it has no result for 1000.0
 standard: SINH(-1000) -> it has no result for -1000.0
@@ -232,8 +260,6 @@ standard: CHR(55296) -> 55296 is not a character's number
 standard: CHR('75') -> '75' is not an escape of a character
 standard: SUBSTRING('abc', 2, -1) -> the length must not be negative, but is -1
 standard: TO_BYTES('é', 'ascii') -> 'é' is not ascii
-standard: TO_JSON_STRING(ARRAY[1E10, 0E0 / 0]) -> division by zero
-standard: ARRAY_SORT(ARRAY[0E0 / 0, 2E0, 1E0]) -> division by zero
 standard: PARSE_DATE('1969-13-32', 'yyyy-MM-dd') -> '1969-13-32' is not a date or time in 'yyyy-MM-dd'
 """
 
@@ -271,7 +297,13 @@ MAX(TRUE) -> No BOOLEAN is larger
 TOPK(1, 0) -> between 1 and
 TOPK(1, 1 + 1) -> k CONSTANT INTEGER
 standard: REGEXP_EXTRACT('a', 'a', 1) -> the pattern has no group 1.
-standard: REGEXP_EXTRACT(CONCAT('('), 'a') -> the pattern comes first, and the text second. If t
+standard: REGEXP_EXTRACT(CONCAT('('), 'a') -> the pattern comes first, and the text second
+standard: REGEXP_EXTRACT_ALL(LCASE('a1'), '\d') -> the pattern comes first
+standard: REGEXP_REPLACE('a', '(a)', '\1') -> names a group as $1
+standard: FORMAT_DATE(FROM_DAYS(0), 'YYYY-MM-dd') -> write y and d
+standard: PARSE_DATE('2024-03-09', 'yyyy-MM-DD') -> write y and d
+standard: PARSE_TIMESTAMP('2024-03-09', 'yyyy-mm-dd') -> M is the month
+standard: DATE_FORMAT(NOW(), 'HH:MM') -> M is the month
 """
 
 

@@ -74,10 +74,12 @@ def test_a_client_gets_no_null_key():
         "CREATE SOURCE TABLE t (id INT PRIMARY KEY, t STRING) WITH (kafka_topic='t', format='JSON');"
         "SELECT ARRAY[MAP(t := 1)] AS x FROM t; SELECT STRUCT(m := MAP(t := 1)) AS x FROM t EMIT CHANGES;"
     )
-    script, failures, rows, app = Script([]), [], [], App("push", on_error="skip")
+    script, failures, rows, app = Script([], "ksqldb"), [], [], App("push", on_error="skip")
     script.execute(create)
-    pull, push = (plan(parse(each), script.catalog, Facts()) for each in selects)
-    assert pull_rows(pull.steps)([(1,), (2,)], [(None,), ("a",)], [0, 0], failures) == [([{"a": 1}],)]
+    pull, push = (
+        plan(parse(each), script.catalog, Facts(properties={"barnabas.sql.dialect": "ksqldb"})) for each in selects
+    )
+    assert pull_rows(pull)([(1,), (2,)], [(None,), ("a",)], [0, 0], failures) == [([{"a": 1}],)]
     build_push(push, app, lambda more, _: rows.extend(more))
     with app.test() as driver:
         driver.send("t", b"{}", key=b"1")

@@ -69,6 +69,7 @@ def test_a_condition_holds(text):
         ("ARRAY_LENGTH(FILTER(items, i => i['cots'] > 7)) > 0", "has the field ->cots"),
         ("YEAR(n) = 1970", "for microseconds"),
         ("city > 5", "offset 7 of partition 3"),
+        ("1 / (n - 2) = 0", "division by zero"),
         ("NOT n = 'x'", "cannot compare"),
         ("items->n = 1", "A list has no field N"),
         ("city", "IS NOT NULL"),
@@ -83,6 +84,13 @@ def test_a_doubtful_answer_is_told(text, told):
     matches, warning = search(text)
     assert not matches
     assert told in warning
+
+
+@pytest.mark.parametrize("text", ["n <> 2", "NOT n = 2", "n NOT IN (2, 3)", "n NOT BETWEEN 2 AND 3"])
+def test_a_record_without_the_field_is_found_only_on_request(text):
+    values = ['{"n": 1}', '{"n": 2}', '{"n": null}', "{}"]
+    assert [search(text, each)[0] for each in values] == [True, False, False, False]
+    assert [search(f"{text} OR n IS NULL", each)[0] for each in values] == [True, False, True, True]
 
 
 @pytest.mark.parametrize(
@@ -147,7 +155,8 @@ VALUES = objects(
 COLUMNS = """k STRING KEY, n BIGINT, d DECIMAL(4, 2), s STRING, b BOOLEAN, c STRUCT<s STRING, n BIGINT>,
     tags ARRAY<STRING>, items ARRAY<STRUCT<n BIGINT, s STRING>>"""
 NUMBER = st.recursive(
-    forms("n;d;c->n;items[1]->n;1;1.5;ROWTIME;LEN(s);(6 / n);ARRAY_LENGTH(FILTER(items, i => i->n > 0 OR i->s = 'a'))"),
+    forms("n;d;c->n;items[1]->n;1;1.5;ROWTIME;LEN(s);(6 / NULLIF(n, 0))")
+    | forms("ARRAY_LENGTH(FILTER(items, i => i->n > 0 OR i->s = 'a'))"),
     lambda each: forms("({} + {});({} * {});(- {});ABS({});COALESCE({}, {})", each, each),
     max_leaves=3,
 )

@@ -19,6 +19,7 @@ from barnabas.sql.functions.scalar import (
     collections,
     json_text,
     lambdas,
+    nulls,
     numbers,
     regexes,
     standard,
@@ -124,6 +125,13 @@ def _comparable(types: Sequence[SqlType]) -> None:
 
 for _name in ("GREATEST", "LEAST"):
     define.vary(numbers.define, _name, given(order=java_order), check_types=_comparable)
+
+
+@_instead(nulls.define, "NULLIF")
+def _nullif(value: Any, unwanted: Any) -> Any:
+    """The value, or NULL if it equals the second argument. NaN equals nothing."""
+    return None if value == unwanted else value
+
 
 # Strings
 

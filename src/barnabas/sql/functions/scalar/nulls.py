@@ -33,7 +33,7 @@ def nullif(value: Any, unwanted: Any) -> Any:
 
     NULLIF('n/a', 'n/a') => NULL
     """
-    return None if value == unwanted else value
+    return None if value == unwanted or (value != value and unwanted != unwanted) else value
 
 
 define(
