@@ -53,15 +53,17 @@ def test_an_application_is_described_while_it_runs_and_counts_from_zero_after_a_
         text = streams("describe", "shop").stdout
         assert "application shop: " in text
         assert all(word in text for word in (instance.name, "shop-seen-changelog", "in-1"))
+        assert "dead letters go to shop-dead-letters" in text
         refused = streams("reset", "shop")
         assert (refused.returncode, instance.name in refused.stderr) == (1, True)
     assert (described()["state"], described()["lag"]) == ("stopped", None)
     listed = [each["name"] for each in json.loads(streams("list", "--json").stdout)]
     assert ("shop" in listed, "order" in listed) == (True, False)
     own = ["shop-seen-changelog", "shop-seen-repartition", "shop-status"]
-    assert json.loads(streams("reset", "shop", "--dry-run", "--json").stdout)["topics"] == topics(kafka, "shop") == own
+    assert json.loads(streams("reset", "shop", "--dry-run", "--json").stdout)["topics"] == own
+    assert topics(kafka, "shop") == ["shop-dead-letters", *own]
     assert "deleted the topic shop-status" in streams("reset", "shop").stdout
-    eventually(lambda: topics(kafka, "shop") == [])
+    eventually(lambda: topics(kafka, "shop") == ["shop-dead-letters"])
     with app.running():
         eventually(lambda: len(kafka.records("out", committed=True)) == 4)
     assert [record.value for record in kafka.records("out", committed=True)] == [b"1", b"2", b"1", b"2"]

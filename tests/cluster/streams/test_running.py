@@ -13,7 +13,7 @@ import msgspec
 import pytest
 import trio
 
-from barnabas.client import ConfigurationError
+from barnabas.client import ConfigurationError, NewTopic
 from barnabas.client.blocking import Admin, Producer
 from barnabas.client.cluster import Cluster
 from barnabas.client.config_kinds import TOPIC
@@ -201,17 +201,31 @@ def test_a_result_that_the_broker_will_never_take_stops_the_application(barnabas
 
 
 @pytest.mark.barnabas(topics={"in": 1, "out": 1})
-def test_a_changelog_keeps_its_records_longer_when_an_edit_does(barnabas, new_app):
-    def retention_after_start(grace):
-        app = new_app(in_memory=True)
-        app.stream("in").group_by_key().window(tumbling(60, grace=grace)).count(name="seen").to("out")
-        with app.running(), Admin(barnabas.bootstrap) as admin:
-            [configs] = admin.describe_configs(TOPIC, ["shop-seen-changelog"]).values()
-        return next(int(config.value) for config in configs if config.name == "retention.ms")
+def test_a_changelog_of_windows_gets_the_settings_that_keep_its_state(barnabas, new_app):
+    def settings():
+        [configs] = admin.describe_configs(TOPIC, [changelog]).values()
+        return {config.name: config.value for config in configs if config.name in wrong}
 
-    first = retention_after_start(0)
-    retention_after_start(3600)
-    eventually(lambda: retention_after_start(0) == first + 3_600_000)
+    changelog, wrong = "shop-seen-changelog", {"cleanup.policy": "compact,delete", "delete.retention.ms": "1"}
+    app = new_app(in_memory=True)
+    app.stream("in").group_by_key().window(tumbling(60)).count(name="seen").to("out")
+    with Admin(barnabas.bootstrap) as admin:
+        admin.create_topics([NewTopic(changelog, 1, configs=wrong)])
+        with app.running():
+            eventually(lambda: settings() == {"cleanup.policy": "compact", "delete.retention.ms": "345600000"})
+
+
+@pytest.mark.barnabas(topics={"in": 1, "out": 1})
+def test_the_group_none_can_be_queried_after_a_restore(barnabas, new_app):
+    send(barnabas, "in", ("", 1))
+    for count in (1, 2):
+        with Producer(barnabas.bootstrap) as producer:
+            producer.send("in", b"1")
+        app = counting(new_app(in_memory=True))
+        seen = app.store("seen", timeout=120).blocking
+        with app.running():
+            eventually(lambda seen=seen, count=count: seen.get(None) == count)
+            assert seen.range() == [("", 1), (None, count)]
 
 
 def refusal(app):
@@ -293,4 +307,4 @@ def test_topic_configs_reach_every_internal_topic(barnabas, new_app):
     with app.running(), Admin(barnabas.bootstrap) as admin:
         names = [topic.name for topic in admin.list_topics() if "shop" in topic.name]
         described = admin.describe_configs(TOPIC, names).values()
-    assert [each.value for configs in described for each in configs if each.name == "segment.bytes"] == ["7000000"] * 3
+    assert [each.value for configs in described for each in configs if each.name == "segment.bytes"] == ["7000000"] * 4

@@ -14,12 +14,12 @@ from barnabas.streams import App, tumbling
 from barnabas.streams.operations.describe import status_of
 from barnabas.streams.operations.health import judge_application
 from barnabas.streams.operations.overview import overview_of
-from barnabas.streams.runtime import roster
 from barnabas.streams.runtime.reporting.metrics import metrics_of
 from barnabas.streams.state.timed import TimedStore
 from barnabas.streams.task.inputs import Inputs
 from tests.simulation.scripted.script import until
 from tests.simulation.sql.hosts import Host
+from tests.simulation.streams.defaults import written
 from tests.simulation.streams.script import running, story, tasks
 from tests.simulation.streams.test_losses import stop
 from tests.simulation.streams.test_races import first_result
@@ -263,15 +263,14 @@ async def test_a_restart_without_wait_for_backlog_closes_windows_before_the_back
 
 
 @story
-async def test_a_changelog_of_0_4_expires_while_it_is_restored_and_gets_no_warning(shop):
+async def test_expired_windows_that_a_changelog_still_has_get_their_tombstones_after_a_restore(shop):
     def build(bootstrap):
         app = hasty(bootstrap, wait_for_backlog=False)
         app.stream("in").group_by_key().window(tumbling(60, grace=0)).count(name="seen").to("out")
         return app
 
-    def restored(store, rows):
-        kept.extend(found := original(store, rows))
-        return found
+    async def rows():
+        return sum(map(bool, {it.key: it.value for it in await written(shop, "shop-seen-changelog")}.values()))
 
     with mock.patch.object(TimedStore, "expire_up_to"):
         host = await started(shop, build, 2)
@@ -279,13 +278,10 @@ async def test_a_changelog_of_0_4_expires_while_it_is_restored_and_gets_no_warni
         await shop.producer.send_columns("in", [b"1"] * 100, keys=[b"a"] * 100, timestamps=times, partition=0)
         await until(lambda: count_of(host, "seen", "received") == 100, 30, "it does not count")
         await stop(host)
-    changelog = build(shop.cluster.bootstrap).topology().changelog("seen")
-    assert await shop.admin.delete_records({(changelog, 0): 10}) == {(changelog, 0): 10}
-    kept, original = [], TimedStore._restored
-    with mock.patch.object(TimedStore, "_restored", restored), mock.patch.object(roster.log, "warning") as warning:
-        await started(shop, build, 2)
-    assert len(kept) == 2
-    assert not [call for call in warning.call_args_list if "lost open windows" in call.args[0]]
+    assert await rows() == 100
+    await started(shop, build, 2)
+    await shop.producer.send("in", b"1", key=b"a", timestamp=times[-1], partition=0)
+    await engines.until(rows, 3)  # two windows and the limit
 
 
 @pytest.mark.parametrize(

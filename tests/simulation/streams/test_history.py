@@ -24,7 +24,7 @@ def looking_up(bootstrap, history=None, **options):
 
 
 def pairing(bootstrap):
-    app = hasty(bootstrap)
+    app = hasty(bootstrap, on_late="skip")  # or they would be dead letters
     app.stream("in").left_join(app.stream("other"), lambda *_: 1, within=0.1, name="found", grace=0).to("out")
     return app
 

@@ -359,7 +359,8 @@ def _without(raw: RawColumns, skipped: frozenset[tuple[str, int, int]]) -> RawCo
         return raw
     kept = [offset not in offsets for offset in raw.offsets]
     columns: list[list[Any]] = [raw.offsets, raw.timestamps, raw.keys, raw.values, raw.headers]
-    return Columns(raw.topic, raw.partition, *(list(compress(column, kept)) for column in columns))
+    left, timestamps, keys, values, headers = (list(compress(column, kept)) for column in columns)
+    return Columns(raw.topic, raw.partition, left, timestamps, keys, values, headers)
 
 
 def _refusals_of_none(plan: SubTopology, counts: Mapping[str, int], without_none: frozenset[str]) -> dict[str, str]:
