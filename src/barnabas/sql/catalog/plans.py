@@ -23,6 +23,7 @@ PLAN_VERSION: Final = 2
 """The highest that this release runs."""
 VERSIONS: Final[dict[DialectName, int]] = {"ksqldb": 1, "standard": 2}
 """A release that knows only version 1 would run any plan in ksqlDB's dialect."""
+COUNT_BITS: Final = 64
 
 
 class Computed(msgspec.Struct, frozen=True):
@@ -135,7 +136,8 @@ class Windows(msgspec.Struct, frozen=True, omit_defaults=True):
 class Aggregate(_Step, frozen=True):
     """Folds each key's rows, which have the columns `inputs`. The new row has a column for each call.
 
-    With `is_total`, the only call is a COUNT or a SUM, and the store holds a bare number.
+    With `is_total`, the only call is a COUNT or a SUM, and the store holds a bare number. A standard SUM must tell
+    NULL from 0, so its number is the sum shifted by `COUNT_BITS`, plus the count of the values.
     With `is_distinct`, the only call is COUNT(*), and a group's row comes only once. A stream then stays a stream, and
     a table deletes a group that has lost its last row.
     """

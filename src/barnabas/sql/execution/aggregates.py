@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
-from barnabas.sql.catalog.plans import Aggregate, Regroup, Windows
+from barnabas.sql.catalog.plans import COUNT_BITS, Aggregate, Regroup, Windows
 from barnabas.sql.dialect import Dialect
 from barnabas.sql.execution.codecs import stored_keys
 from barnabas.sql.execution.distinct import FirstAndLast, count_values, distinct_calls, over_marked_rows
@@ -122,6 +122,8 @@ def _amount(step: Aggregate, dialect: Dialect) -> Callable[[Sequence[Any]], Any]
     (total,) = step.calls
     call = total.expression
     assert isinstance(call, Call)
+    if call.name == "SUM" and dialect.has_standard_functions:
+        return lambda row: 0 if row[0] is None else (row[0] << COUNT_BITS) + 1
     zero = 0.0 if total.type == DOUBLE else 0
     if call.arguments and isinstance(call.arguments[0], ColumnReference):
         return (lambda row: row[0] or zero) if call.name == "SUM" else (lambda row: 0 if row[0] is None else 1)

@@ -14,7 +14,18 @@ from typing import Any, Final, NoReturn
 
 import msgspec
 
-from barnabas.sql.catalog.plans import Aggregate, Computed, Explode, Expose, Filter, Read, Rekey, Select, Stamp
+from barnabas.sql.catalog.plans import (
+    COUNT_BITS,
+    Aggregate,
+    Computed,
+    Explode,
+    Expose,
+    Filter,
+    Read,
+    Rekey,
+    Select,
+    Stamp,
+)
 from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError, OutOfTime, Remark, SqlError
 from barnabas.sql.execution.codecs import time_reader
@@ -225,10 +236,13 @@ class _Path:
             self._variables = _items("results", [call.field for call in step.calls])
             return
         (total,) = step.calls
+        is_shifted = self._dialect.has_standard_functions and _calls(step.calls)[0].name == "SUM"
+        if is_shifted:
+            self._write(f"row = row >> {COUNT_BITS} if row else None")
         if half := {"INTEGER": 1 << 31, "BIGINT": 1 << 63}.get(total.type.kind):  # the store's total never overflows
             fit = self._source.constant(fit_bigint if total.type == BIGINT else fit_integer)
             lines = self._source.out.attempted(f"row = {fit}(row)", total.expression, "row = None")
-            self._write(f"if not {-half} <= row < {half}:", *_indented(lines, 1))
+            self._write(f"if row and not {-half} <= row < {half}:", *_indented(lines, 1))
         self._variables = {total.name: Variable("row", total.type)}
 
     def _filter(self, step: Filter) -> None:

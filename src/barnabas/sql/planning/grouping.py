@@ -142,7 +142,7 @@ class Grouping:
         else:
             inputs = self._group(pipeline, keys, arguments)
         key = tuple(column.field for column in keys)
-        is_total = len(calls) == 1 and not pipeline.is_table and _is_total(calls[0], dialect)
+        is_total = len(calls) == 1 and not pipeline.is_table and _is_total(calls[0], inputs, dialect)
         pipeline.steps += [
             Aggregate(
                 self._scope.named(STORE),
@@ -261,11 +261,13 @@ def _never_called(*_: object) -> None:
     raise AssertionError("planning evaluates no row")
 
 
-def _is_total(call: Computed, dialect: Dialect) -> bool:
+def _is_total(call: Computed, inputs: Sequence[Computed], dialect: Dialect) -> bool:
     match call.expression:
         case Call("COUNT", is_distinct=False, where=None):
             return True
-        case Call("SUM", is_distinct=False, where=None) if not dialect.has_standard_functions:  # no number is NULL
+        case Call("SUM", is_distinct=False, where=None) if dialect.has_standard_functions:
+            return [it.type.kind for it in inputs] == ["INTEGER"]  # others must fail before an overflow is stored
+        case Call("SUM", is_distinct=False, where=None):
             return call.type.kind in ("INTEGER", "BIGINT", "DOUBLE")
         case _:
             return False

@@ -125,6 +125,16 @@ def test_a_short_final_window_takes_rows_in_ordinary_disorder():
     assert session.rows("OUT") == [(1, 0, 1000, 2)]
 
 
+@pytest.mark.parametrize("window", ["", "WINDOW HOPPING (SIZE 2 SECONDS, ADVANCE BY 1 SECOND)"])
+@pytest.mark.parametrize("values", [[None], [1, None, -1], [-(2**31)] * 3, [2**31 - 1] * 3])
+def test_the_stored_total_of_integers_tells_null_from_zero(window, values):
+    statement = f"TABLE out AS SELECT shop, SUM(cents::INT) AS n FROM sales {window} GROUP BY shop;"
+    session = selling(f"CREATE {statement}", *(("tea", it) for it in values))
+    session.run(f"CREATE OR REPLACE {statement}")
+    present = [it for it in values if it is not None]
+    assert session.pull("SELECT n FROM out;") == [(sum(present) if present else None,)]
+
+
 def test_a_copy_of_a_stream_keeps_a_deletion():
     session = Session(f"""{SOURCES} CREATE STREAM out WITH (timestamp='cents') AS SELECT * FROM sales;
         CREATE STREAM filled AS SELECT shop, COALESCE(item, 'none') FROM sales;""")

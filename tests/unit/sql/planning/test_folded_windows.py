@@ -135,8 +135,9 @@ def test_held_states_count_against_the_budget(calls):
 
 
 @pytest.mark.parametrize(("calls", "is_sliced"), [("COUNT(*)", True), ("SUM(n)", True), ("SUM(x)", False)])
-def test_only_integers_are_added_up_in_slices(calls, is_sliced):
-    query = Query(calls, 1000, 200, 0, "final", dialect="standard" if "COUNT" in calls else "ksqldb")
+@pytest.mark.parametrize("dialect", ["standard", "ksqldb"])
+def test_only_integers_are_added_up_in_slices(calls, is_sliced, dialect):
+    query = Query(calls, 1000, 200, 0, "final", dialect=dialect)
     with mock.patch.object(HeldResults, "_add", autospec=True, side_effect=HeldResults._add) as add:
         query.feed("in", [record(1, {"n": 1, "x": 1}, time) for time in range(3000)])
     assert add.call_count == (0 if is_sliced else 3000)

@@ -112,7 +112,9 @@ def test_columns_from_a_schema_in_the_input_file():
 
 
 def test_ksqldb_skips_a_bad_record_with_a_warning():
-    result = run("SET 'barnabas.sql.dialect'='ksqldb';" + trips() + COPY, {"value": {"km": "far"}}, {"value": {"km": 1}})
+    result = run(
+        "SET 'barnabas.sql.dialect'='ksqldb';" + trips() + COPY, {"value": {"km": "far"}}, {"value": {"km": 1}}
+    )
     assert [each["value"] for each in printed(result)] == [{"KM": 1}]
     assert re.search("topic trips, partition 0, offset 0: .*KM: 'far' is not", result.warnings[0])
 
