@@ -18,6 +18,7 @@ QUICK = {
     "barnabas.sql.pull.timeout.ms": 200_000,
     "ksql.server.command.response.timeout.ms": 200_000,
 }
+KSQLDB = {"barnabas.sql.dialect": "ksqldb"}
 ORDERS = """CREATE STREAM orders (product STRING KEY, qty INT)
   WITH (kafka_topic='orders', value_format='JSON', partitions=3);"""
 TOTALS = "CREATE TABLE totals AS SELECT product, SUM(qty) AS total FROM orders GROUP BY product;"

@@ -89,7 +89,7 @@ def stopping(
     dead_letters: str = "",
     late: str = "",
 ) -> Decided:
-    """The one policy of a query whose dialect `stops_at_failures`. It raises Stopped, and `report`s what is no cause to."""
+    """The one policy of a query whose dialect `stops_at_failures`. It raises Stopped, and reports what it skips."""
 
     skips_unreadable = properties[FAILS_ON_UNREADABLE] is False
 

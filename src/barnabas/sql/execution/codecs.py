@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from barnabas.java.dates import DatePattern
 from barnabas.schemas.times import MILLI
 from barnabas.sql.catalog import EventTime, KeyWindow, Source
-from barnabas.sql.dialect import KSQLDB, Dialect
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.execution.keys import with_null_key
 from barnabas.sql.formats import codec, store_codec
@@ -30,7 +30,7 @@ def codecs_of(
     needed: Collection[str] | None = None,
     is_used: IsUsed | None = None,
     *,
-    dialect: Dialect = KSQLDB,
+    dialect: Dialect,
 ) -> tuple[Serde[Any], Codec]:
     """The key's and the value's serde. Keys are tuples, inside `Windowed` if the source has windows."""
     make = partial(codec, topic=source.topic, registry=registry, units=source.units, dialect=dialect)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from barnabas.client.positions import ConsumerRecord
 from barnabas.schemas.json.inference import MERGED, Path, noun
 from barnabas.sql.catalog import QueryPlan, plans
-from barnabas.sql.dialect import KSQLDB, Dialect
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError, Remark, SqlError
 from barnabas.sql.execution.codecs import codecs_of
 from barnabas.sql.execution.fusion import Shape, fuse
@@ -102,7 +102,7 @@ def search_for(read: plans.Read, uses: Uses) -> Search | None:
 class Where:
     """The conditions that a record of an undeclared topic must pass before any join, grouping or table function."""
 
-    def __init__(self, steps: Sequence[plans.Step], registry: Registry | None, dialect: Dialect = KSQLDB) -> None:
+    def __init__(self, steps: Sequence[plans.Step], registry: Registry | None, dialect: Dialect) -> None:
         read = steps[0]
         assert isinstance(read, plans.Read)
         first: list[plans.Filter | plans.Select] = []
@@ -117,7 +117,7 @@ class Where:
         self.columns: Final = {name for _, name in read.columns if uses.uses((name,))}
         self._codecs: Final = codecs_of(read.source, registry, self.columns, uses.uses, dialect=dialect)
         shape = Shape((), read.source.key_columns)
-        self._run: Final = fuse([read, *first], shape, drops_empty=True).run if first else None
+        self._run: Final = fuse([read, *first], shape, dialect, drops_empty=True).run if first else None
 
     def passes(self, batch: Batch, partition: int) -> bool:
         """The query's own step reports an expression that fails."""
@@ -163,7 +163,7 @@ class Watch(Step):
         where: Where,
         left_out: Counter[Path],
         told: set[tuple[Kind, Path, bool]],
-        dialect: Dialect = KSQLDB,
+        dialect: Dialect,
     ) -> None:
         super().__init__(context)
         self._dialect: Final = dialect

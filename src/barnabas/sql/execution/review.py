@@ -13,7 +13,7 @@ from barnabas.schemas import change_headers
 from barnabas.schemas.logical import LAST_COUNT, named
 from barnabas.schemas.times import DAY, MICRO, MILLI, NANO
 from barnabas.sql.catalog import Source
-from barnabas.sql.dialect import KSQLDB, Dialect
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError, Remark
 from barnabas.sql.execution.uses import PLACEHOLDER, Uses
 from barnabas.sql.formats import layouts
@@ -60,7 +60,7 @@ class Review(Step):
         codec: Codec,
         seals: change_headers.Seals,
         first_units: layouts.Layout,
-        dialect: Dialect = KSQLDB,
+        dialect: Dialect,
     ) -> None:
         """The `codec` has decoded the values. The tasks of a process share `first_units`."""
         super().__init__(context)

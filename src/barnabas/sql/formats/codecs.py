@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Optional, TypedDict
 
 import msgspec
 
-from barnabas.sql.dialect import KSQLDB, STANDARD, Dialect
+from barnabas.sql.dialect import STANDARD, Dialect
 from barnabas.sql.formats import delimited, json_rows
 from barnabas.sql.formats.format import Format, Functions, Row
 from barnabas.sql.formats.guessed import IsUsed
@@ -74,7 +74,7 @@ def codec(
     units: Units = (),
     is_guessed: bool = False,
     is_used: IsUsed | None = None,
-    dialect: Dialect = KSQLDB,
+    dialect: Dialect,
 ) -> Codec:
     """`check_columns` must have accepted the columns. Those that are not `needed` may be decoded as None."""
     name = f"sql {format.name.lower()}"

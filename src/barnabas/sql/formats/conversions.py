@@ -18,7 +18,7 @@ import msgspec
 from barnabas.java.numbers import double_text
 from barnabas.runtime.logging import FieldWarning, get_logger
 from barnabas.schemas import decimals
-from barnabas.sql.dialect import KSQLDB, Dialect
+from barnabas.sql.dialect import Dialect
 from barnabas.sql.types import ArrayType, DecimalType, MapType, SqlType, StructType, text
 from barnabas.sql.types.decimals import fitter
 from barnabas.sql.types.model import MAX_PRECISION
@@ -85,7 +85,7 @@ def shown(value: object) -> str:
     return written if len(written) <= _LONGEST_SHOWN else f"{written[:_LONGEST_SHOWN]}..."
 
 
-def converter(type: SqlType, column: str = "the value", *, dialect: Dialect = KSQLDB) -> Convert:
+def converter(type: SqlType, column: str = "the value", *, dialect: Dialect) -> Convert:
     """None stays None."""
     match type:
         case ArrayType():

@@ -8,7 +8,7 @@ from barnabas.client import Producer
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.errors import SqlError
 from barnabas.sql.reports import blocks_of
-from tests.support.sql.engines import ORDERS, TOTALS, take, until
+from tests.support.sql.engines import KSQLDB, ORDERS, TOTALS, take, until
 
 pytestmark = pytest.mark.barnabas(settings={"group.initial.rebalance.delay.ms": 0, "log.retention.ms": -1})
 EARLIEST = "SET 'auto.offset.reset'='earliest';"
@@ -18,10 +18,9 @@ CURE = "SET 'barnabas.sql.input.keys'='repartition';"
 async def test_late_future_and_keyless_rows_are_counted_and_logged(server):
     select = "SELECT k, COUNT(*) AS n FROM s WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS) GROUP BY k"
     soon = int(time.time() + 7200) * 1000
-    async with server({"ksql.logging.processing.topic.auto.create": True}) as sql:
+    async with server(KSQLDB | {"ksql.logging.processing.topic.auto.create": True}) as sql:
         await sql.run(
-            f"SET 'barnabas.sql.dialect'='ksqldb'; {EARLIEST}"
-            " SET 'barnabas.sql.max.ahead.ms'='60000'; SET 'barnabas.sql.wait.for.backlog'='false';"
+            f"{EARLIEST} SET 'barnabas.sql.max.ahead.ms'='60000'; SET 'barnabas.sql.wait.for.backlog'='false';"
             " CREATE STREAM s (k INT, t BIGINT)"
             " WITH (kafka_topic='s', value_format='JSON', partitions=1, timestamp='t');"
         )
@@ -47,7 +46,7 @@ async def test_late_future_and_keyless_rows_are_counted_and_logged(server):
 @pytest.mark.costly
 async def test_misplaced_keys_stop_each_kind_of_query_with_a_cure_that_works(server):
     push = "SELECT SUM(qty) FROM orders GROUP BY product EMIT CHANGES LIMIT 5;"
-    async with server() as sql:
+    async with server(KSQLDB) as sql:
         await sql.run(EARLIEST + ORDERS)
         async with sql.query(push) as rows, Producer(sql.engine.context.own.cluster) as producer:
             for at, qty in enumerate([1, 1, 1, 1, 7]):

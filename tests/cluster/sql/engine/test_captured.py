@@ -10,7 +10,7 @@ from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
 from barnabas.schemas.change_headers import NO_SECRET, SEAL, Values
 from barnabas.sql.rest.layouts import Lines, Messages
 from barnabas.sql.rest.values import trouble_text
-from tests.support.sql.engines import take, until
+from tests.support.sql.engines import KSQLDB, take, until
 
 TABLE = "TABLE t (k STRING PRIMARY KEY, {}) WITH (kafka_topic='t', value_format='JSON');"
 
@@ -27,25 +27,37 @@ async def warns(sql, query="SELECT k FROM t;"):
         return "was truncated" in trouble_text(rows)
 
 
+@pytest.mark.barnabas(topics={"t": 1})
+async def test_a_truncation_stops_a_query_in_the_standard_dialect(server, barnabas):
+    await send(barnabas, (b"a", b"c"), (None, b"t"), (b"b", b"c"))
+    async with server() as sql:
+        await sql.run("CREATE SOURCE " + TABLE.format("op STRING"))
+
+        async def names_it():
+            return "was truncated" in (await sql.run("SHOW QUERIES;"))["queries"][0].get("stop", {}).get("reason", "")
+
+        await until(names_it)
+
+
 @pytest.mark.costly
 @pytest.mark.barnabas(topics={"t": 1})
 @pytest.mark.parametrize("column", ["op STRING", "after STRUCT<v INT>"])
 async def test_a_truncation_is_told_also_after_a_restart(server, barnabas, column):
     await send(barnabas, (b"a", b"c"), (None, b"t"), (b"b", b"c"))
-    async with server() as sql:
+    async with server(KSQLDB) as sql:
         await sql.run("CREATE SOURCE " + TABLE.format(column))
         await sql.until_rows("SELECT k FROM t;", [("a",), ("b",)])
         assert await warns(sql)
         async with sql.query("SELECT k FROM t;") as rows:
             assert "was truncated" in json.loads(Lines(rows).first()[0])["warning"]
-    async with server() as sql:
+    async with server(KSQLDB) as sql:
         assert await warns(sql)
 
 
 @pytest.mark.barnabas(topics={"t": 1})
 async def test_each_server_tells_of_a_truncation(server, barnabas, tmp_path):
     await send(barnabas, (None, b"c"), (b"a", b"t"))
-    async with server() as one, server({"ksql.streams.state.dir": tmp_path / "two"}) as two:
+    async with server(KSQLDB) as one, server(KSQLDB | {"ksql.streams.state.dir": tmp_path / "two"}) as two:
         await one.run("CREATE SOURCE " + TABLE.format("op STRING"))
         await two.run("SHOW TABLES;")
         for sql in one, two:
@@ -59,7 +71,7 @@ async def test_each_server_tells_of_a_truncation(server, barnabas, tmp_path):
 @pytest.mark.barnabas(topics={"t": 1})
 async def test_derived_tables_and_push_queries_tell_of_a_truncation(server, barnabas):
     await send(barnabas, (None, b"c"), (b"a", b"c"), (None, b"t"), (b"b", b"c"))
-    async with server() as sql:
+    async with server(KSQLDB) as sql:
         await sql.run("SET 'auto.offset.reset'='earliest'; CREATE " + TABLE.format("op STRING"))
         await sql.run("CREATE TABLE u AS SELECT * FROM t; CREATE TABLE v AS SELECT * FROM u;")
         assert await warns(sql, "SELECT k FROM t EMIT CHANGES LIMIT 2;")
@@ -70,7 +82,7 @@ async def test_derived_tables_and_push_queries_tell_of_a_truncation(server, barn
 @pytest.mark.barnabas(topics={"t": 1})
 async def test_a_truncation_during_a_push_query_is_told_with_the_next_rows(server, barnabas):
     await send(barnabas, (b"a", b"c"))
-    async with server() as sql:
+    async with server(KSQLDB) as sql:
         await sql.run("CREATE " + TABLE.format("op STRING"))
         async with sql.query("SELECT k FROM t EMIT CHANGES;") as rows:
             lines, messages = Lines(rows), Messages(rows)

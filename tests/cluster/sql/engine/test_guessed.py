@@ -12,7 +12,7 @@ from barnabas.sql.errors import Remark, SqlError
 from barnabas.sql.rest.layouts import Lines
 from barnabas.sql.rest.values import trouble_text
 from barnabas.streams.errors import RecordError
-from tests.support.sql.engines import take, until
+from tests.support.sql.engines import KSQLDB, take, until
 
 EARLIEST = "SET 'auto.offset.reset'='earliest';"
 
@@ -34,7 +34,7 @@ async def test_records_outside_the_sample_are_named_only_to_a_query_that_they_co
     usual = {"id": 1, "price": 20, "to": {"city": "Oslo"}}
     rare = [usual | {"price": 19.99}, usual | {"host": "a"}, usual | {"host": "b", "to": {"zip": 1}}]
     await send(barnabas, usual, *rare, usual)
-    async with server(is_server=False) as sql:
+    async with server(KSQLDB, is_server=False) as sql:
         assert await answer(sql, "SELECT id, `TO`->city FROM sales WHERE ROWOFFSET = 0;") == ([(1, "Oslo")], "", "")
         rows, said, error = await answer(sql, "SELECT price FROM sales;")
         assert (rows, "offset 1: cannot read the value: PRICE: a fraction" in error) == ([(20,)] * 4, True)
@@ -48,7 +48,7 @@ async def test_records_outside_the_sample_are_named_only_to_a_query_that_they_co
 
 
 async def test_each_statement_tells_of_a_column_that_became_text(server, barnabas):
-    await send(barnabas, {"amount": 999}, {"amount": 1000}, {"amount": ""})
+    await send(barnabas, {"amount": 999}, {"amount": 1000}, {"amount": "n/a"})
     doubt = "AMOUNT has numbers, but also a string (sales-0, offset 2)"
     async with server(is_server=False) as sql:
         assert (await answer(sql, "SELECT amount FROM sales;"))[1].count("AMOUNT has") == 1
@@ -60,7 +60,7 @@ async def test_each_statement_tells_of_a_column_that_became_text(server, barnaba
 
 async def test_a_stored_query_cuts_no_fraction_and_keeps_its_columns_when_it_is_replaced(server, barnabas):
     await send(barnabas, {"price": 20})
-    async with server() as sql:
+    async with server(KSQLDB) as sql:
         created = await sql.run(EARLIEST + "CREATE STREAM copied AS SELECT * FROM sales;")
         assert "DESCRIBE COPIED EXTENDED counts" in str(created["warnings"])
         await send(barnabas, {"price": 19.99}, {"note": "new", "price": 21})
@@ -101,7 +101,7 @@ async def test_a_late_field_with_a_name_that_the_query_uses_is_named(
 ):
     monkeypatch.setattr(facts, "SAMPLE", 2)
     await send(barnabas, {"userId": 1}, late, {"userId": 1})
-    async with server(is_server=False) as sql:
+    async with server(KSQLDB, is_server=False) as sql:
         rows, said, error = await answer(sql, "SELECT userId, rowtime FROM sales;")
         assert ([row[0] for row in rows], words in said, bool(error)) == (values, True, "the spelling" not in words)
 
@@ -118,7 +118,7 @@ async def test_a_query_of_built_in_columns_outlasts_values_that_are_no_objects(s
     await send(barnabas, {"n": 1}, {"n": 2}, {"n": 3}, 7)
     async with Producer(barnabas.bootstrap) as producer:
         await producer.send("sales", b"{", partition=0)
-    async with server(is_server=False) as sql:
+    async with server(KSQLDB, is_server=False) as sql:
         assert (await sql.rows("SELECT rowoffset FROM sales;"))[:3] == [(0,), (1,), (2,)]
 
 
@@ -135,7 +135,7 @@ async def test_a_replaced_query_warns_of_a_type_that_it_keeps(
 ):
     sample = facts.Sample
     await send(barnabas, {"price": 20, "id": 1})
-    async with server() as sql:
+    async with server(KSQLDB) as sql:
         with monkeypatch.context() as patch:
             patch.setattr(facts, "Sample", lambda *parts: replace(sample(*parts), is_guessed=is_guessed))
             await sql.run(f"CREATE {kind} copied AS {query};")
@@ -150,7 +150,7 @@ async def test_a_replaced_query_shows_the_doubts_about_new_fields(server, barnab
     await send(barnabas, {"o": {"n": 1}})
     async with server() as sql:
         await sql.run("CREATE STREAM copied AS SELECT * FROM sales;")
-        await send(barnabas, {"amount": 999}, {"amount": 1000}, {"amount": "", "o": {"n": "x"}})
+        await send(barnabas, {"amount": 999}, {"amount": 1000}, {"amount": "n/a", "o": {"n": "x"}})
         said = str((await sql.run("CREATE OR REPLACE STREAM copied AS SELECT * FROM sales;"))["warnings"])
         assert "AMOUNT has numbers, but also a string" in said
         assert ("O->N stays BIGINT" in said, "O->N has" in said) == (True, False)
@@ -158,7 +158,7 @@ async def test_a_replaced_query_shows_the_doubts_about_new_fields(server, barnab
 
 async def test_the_processing_log_does_not_call_a_remark_a_skipped_record(server, barnabas, caplog):
     await send(barnabas, {"price": 20})
-    async with server({"ksql.logging.processing.topic.auto.create": True}) as sql:
+    async with server(KSQLDB | {"ksql.logging.processing.topic.auto.create": True}) as sql:
         await sql.run(EARLIEST + "CREATE STREAM copied AS SELECT * FROM sales;")
         await send(barnabas, {"price": 21, "note": "new"})
 
@@ -182,7 +182,7 @@ async def test_an_unreadable_field_that_the_query_does_not_use_costs_nothing(ser
     async with Producer(barnabas.bootstrap) as producer:
         for name in (b'"b"', b"5"):
             await producer.send("sales", b'{"name":%b,"note":%b}' % (name, unreadable), partition=0)
-    async with server(is_server=False) as sql:
+    async with server(KSQLDB, is_server=False) as sql:
         rows, said, _ = await answer(sql, "SELECT name FROM sales;")
         assert rows == [("a",)] * 3 + [("b",), ("5",)]
         assert said == "The field NAME has a number (sales-0, offset 4), which its column shows as text."
@@ -192,7 +192,7 @@ async def test_a_misfit_in_a_struct_costs_the_row_only_if_the_query_uses_it(serv
     monkeypatch.setattr(facts, "SAMPLE", 2)
     usual = {"shop": "a", "tip": 1}
     await send(barnabas, *({"o": it} for it in (usual, usual | {"tip": 1.5}, usual | {"TIP": 2}, usual)))
-    async with server(is_server=False) as sql:
+    async with server(KSQLDB, is_server=False) as sql:
         await sql.run(EARLIEST)
         inner = "p->shop FROM (SELECT o AS p FROM sales) WHERE p IS NOT NULL EMIT CHANGES LIMIT 4"
         for query in ("o->shop FROM sales", inner):
@@ -214,7 +214,7 @@ async def test_query_stream_ends_only_for_a_row_that_it_asks_for(server, barnaba
     monkeypatch.setattr(facts, "SAMPLE", 2)
     usual = {"shop": "a", "price": 20, "note": "x"}
     await send(barnabas, usual, usual | odd | {"shop": "b"}, usual | odd | {"shop": "c"}, usual)
-    async with server(is_server=False) as sql:
+    async with server(KSQLDB, is_server=False) as sql:
         await sql.run(EARLIEST)
         rows, _, error = await answer(sql, f"SELECT * FROM {source} WHERE shop = 'a' EMIT CHANGES LIMIT 2;")
         assert (len(rows), error) == (2, "")
@@ -225,7 +225,7 @@ async def test_query_stream_ends_only_for_a_row_that_it_asks_for(server, barnaba
 async def test_query_stream_names_a_field_of_nulls_in_its_header_and_goes_on(server, barnabas, monkeypatch):
     monkeypatch.setattr(facts, "SAMPLE", 2)
     await send(barnabas, {"coupon": None}, {"coupon": 5}, {"coupon": None})
-    async with server(is_server=False) as sql:
+    async with server(KSQLDB, is_server=False) as sql:
         async with sql.query("SELECT coupon FROM sales EMIT CHANGES;") as rows:
             assert b"COUPON has only nulls in the sample" in Lines(rows).first()[0]
         said = "The field COUPON has a number (sales-0, offset 1), which its column shows as text."
@@ -242,7 +242,7 @@ def test_a_remark_without_its_data_is_still_a_remark():
 
 async def test_frequent_fields_keep_their_columns_among_very_many_names(server, barnabas):
     await send(barnabas, *({"id": n, f"k{n}": 1, "attrs": {"host": "a", f"k{n}": 1}} for n in range(600)))
-    async with server(is_server=False) as sql:
+    async with server(KSQLDB, is_server=False) as sql:
         assert await answer(sql, "SELECT id, attrs->host, k599 FROM sales LIMIT 1;") == ([(0, "a", None)], "", "")
         assert "leaves out fields" in (await answer(sql, "SELECT attrs FROM sales;"))[1]
 

@@ -215,6 +215,7 @@ async def test_a_stopped_query_shows_values_to_readers_and_obeys_its_owner(kafka
         assert [await refusal(it.run(to_letters)) for it in (anna, operator)] == [403, 403]
         await admin.create_acls([Acl("topic", "letters", "User:anna", "write")])
         await until(lambda: refusal(operator.run(to_letters)), None)
+        await boss.run("CREATE STREAM letters (qty INT) WITH (kafka_topic='letters', value_format='JSON');")
         await boss.until_rows("SELECT qty FROM letters;", [(1,)])
         await admin.delete_acls(AclFilter(principal="User:anna", operation="write"))
 

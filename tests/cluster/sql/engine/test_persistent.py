@@ -10,7 +10,7 @@ from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.engine.transient import routing
 from barnabas.sql.errors import SqlError
-from tests.support.sql.engines import ORDERS, TOTALS, take, until
+from tests.support.sql.engines import KSQLDB, ORDERS, TOTALS, take, until
 
 pytestmark = pytest.mark.barnabas(settings={"group.initial.rebalance.delay.ms": 0, "log.retention.ms": -1})
 WAITING = "SET 'barnabas.sql.pull.wait.for.input'='true';"
@@ -25,7 +25,7 @@ async def test_a_table_outlives_its_server_and_leaves_nothing_when_it_is_dropped
     async with server() as sql:
         await sql.run(ORDERS)
         await sql.order(tea=100)
-        id = await sql.start(TOTALS)
+        id = await sql.start("SET 'auto.offset.reset'='latest';" + TOTALS)
         await sql.order(tea=1, jam=2)
         await sql.until_rows(ALL, [("tea", 1), ("jam", 2)])
     async with server() as sql:
@@ -34,7 +34,11 @@ async def test_a_table_outlives_its_server_and_leaves_nothing_when_it_is_dropped
         assert await sql.rows("SELECT total FROM totals WHERE product = 'jam';") == [(2,)]
         assert await sql.rows("SELECT total FROM totals WHERE product = 'it''s';") == []
         assert len(await sql.rows("SELECT * FROM totals WHERE product IN ('jam', 'tea', 'gin');")) == 2
-        async with sql.query("SELECT CAST(product AS INT) FROM totals WHERE product = 'tea';") as rows:
+        failing = "SELECT CAST(product AS INT) FROM totals WHERE product = 'tea';"
+        with pytest.raises(SqlError, match="tea"):
+            await sql.rows(failing)
+        await sql.run("SET 'barnabas.sql.dialect'='ksqldb';")
+        async with sql.query(failing) as rows:
             assert (await take(rows), rows.skipped, "tea" in rows.first_trouble) == ([(None,)], 1, True)
         assert await states(sql) == {id: "RUNNING"}
         described = (await sql.run("DESCRIBE totals EXTENDED;"))["sourceDescription"]
@@ -107,7 +111,7 @@ async def test_a_scan_reads_windows_page_by_page(server, monkeypatch):
 async def test_a_bad_record_goes_to_the_processing_log_or_stops_only_its_own_query(server, barnabas):
     metrics = Metrics()
     logged = {"ksql.logging.processing.topic.auto.create": True, "ksql.logging.processing.rows.include": True}
-    async with server(logged, metrics=metrics) as sql:
+    async with server(KSQLDB | logged, metrics=metrics) as sql:
         id = await sql.start(ORDERS + TOTALS)
         strict = await sql.start(
             "SET 'ksql.fail.on.deserialization.error'='true';" + TOTALS.replace("totals", "strict")
@@ -223,7 +227,7 @@ async def test_a_row_from_the_future_stops_no_query(server):
 
 async def test_a_pull_query_can_wait_for_all_queries_before_it(server):
     async with server() as sql:
-        await sql.run(ORDERS + WAITING)
+        await sql.run(ORDERS + WAITING + "SET 'auto.offset.reset'='latest';")
         await sql.order(skipped=1)
         id = await sql.start("CREATE STREAM copied AS SELECT * FROM orders;")
         await sql.run("CREATE TABLE sizes AS SELECT qty, COUNT(*) FROM copied GROUP BY qty;")
@@ -238,21 +242,24 @@ async def test_a_pull_query_can_wait_for_all_queries_before_it(server):
         assert await sql.rows("SELECT * FROM sizes WHERE qty = 1;") == [(1, 1)]
 
 
-async def test_a_pull_query_does_not_wait_for_a_query_that_fails(server):
-    async with server({"ksql.fail.on.deserialization.error": True, "ksql.query.retry.backoff.initial.ms": 500}) as sql:
+@pytest.mark.parametrize(("dialect", "said"), [({}, "has stopped"), (KSQLDB, "has failed")])
+async def test_a_pull_query_does_not_wait_for_a_query_that_fails(server, dialect, said):
+    async with server(
+        dialect | {"ksql.fail.on.deserialization.error": True, "ksql.query.retry.backoff.initial.ms": 500}
+    ) as sql:
         await sql.run(ORDERS + TOTALS + WAITING)
         await sql.run("CREATE STREAM raw (v STRING) WITH (kafka_topic='orders', value_format='KAFKA');")
         await sql.run("INSERT INTO raw VALUES ('{oops');")
-        with pytest.raises(Refused, match="has failed"):
+        with pytest.raises(Refused, match=said):
             await sql.rows(ALL)
 
 
 async def test_a_query_whose_topic_has_grown_names_a_way_out_in_sql(server):
-    async with server() as sql:
+    async with server(KSQLDB) as sql:
         id = await sql.start(ORDERS + TOTALS)
         await sql.rows(ALL)
         await sql.engine.context.own.admin.create_partitions({"orders": 4})
-    async with server() as sql:
+    async with server(KSQLDB) as sql:
         await until(lambda: states(sql), {id: "ERROR"})
         errors = (await sql.run(f"EXPLAIN {id};"))["queryDescription"]["queryErrors"]
         assert errors[0]["errorMessage"].endswith("from 3 to 4. Terminate it, and create it again.")

@@ -174,7 +174,7 @@ async def test_a_stored_guess_keeps_a_value_or_stops(server, later, reason):
         await sql.run(ORDERS.replace("STREAM orders", "STREAM declared") + WAITING)
         await write(sql, b'{"id": 1, "total": 10, "name": "a"}')
         id = await sql.start("CREATE STREAM copy AS SELECT * FROM orders;")
-        await sql.run("CREATE STREAM parts AS SELECT id, total / 4 AS part FROM orders WHERE name = 'a';")
+        await sql.run("CREATE STREAM parts AS SELECT rowkey, id, total / 4 AS part FROM orders WHERE name = 'a';")
         await sql.run("CREATE STREAM others AS SELECT * FROM orders WHERE rowkey = 'other';")
         await write(sql, b'{"id": 3, "total": 20, "name": "a"}')
         assert repr(await sql.rows("SELECT id, part FROM parts;")) == "[(1, 2.5), (3, 5.0)]"

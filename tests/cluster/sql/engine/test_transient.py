@@ -91,6 +91,9 @@ async def test_a_topic_that_nobody_has_declared_is_read_to_its_committed_end(ser
         await producer.send("clicks", b'{"page": "aborted"}')
         await producer.abort_transaction()
     async with server(is_server=False) as sql:
+        with pytest.raises(SqlError, match=r"topic clicks, partition .* not JSON"):
+            await sql.rows("SELECT page, ms FROM CLICKS;")
+        await sql.run("SET 'ksql.fail.on.deserialization.error'='false';")
         async with sql.query("SELECT page, ms FROM CLICKS;") as rows:
             assert sorted(await take(rows)) == [("a", 3), ("b", 4), ("c", None)]
             assert (rows.skipped, "topic clicks, partition" in rows.first_trouble) == (1, True)

@@ -8,8 +8,12 @@ import pytest
 
 from barnabas import testing
 from barnabas.console.sql import editor, export
+from tests.support.cli.command_harness import run_here
 from tests.support.console.browser import MARKUP, Browser
 from tests.support.console.running import running_console
+from tests.support.waiting import eventually
+
+KSQLDB = "SET 'barnabas.sql.dialect'='ksqldb';"
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +31,7 @@ def events(browser, statements, **more):
 
 def test_a_query_and_a_question_run_at_once(pages):
     (_, columns), (_, rows), (last, _) = events(pages, "-- tea\r\nSELECT * FROM sold WHERE product = 'tea'")
-    assert json.loads(columns) == {"columns": [["PRODUCT", "STRING"], ["TOTAL", "INTEGER"]], "live": False}
+    assert json.loads(columns) == {"columns": [["PRODUCT", "STRING"], ["TOTAL", "BIGINT"]], "live": False}
     assert (json.loads(rows), last) == ({"rows": [{"cells": ["tea", "5"], "deleted": False}], "count": 1}, "end")
     assert "<td>SOLD</td>" in dict(events(pages, "SHOW TABLES;"))["report"]
     assert dict(events(pages, "\n SELECT * FROM;"))["failed"].startswith("line 2, column 15: ")
@@ -39,7 +43,25 @@ def test_a_query_and_a_question_run_at_once(pages):
 
 
 def test_the_editor_mentions_records_that_have_failed(pages):
-    assert "could not be read" in dict(events(pages, "SELECT CAST(product AS INT) FROM orders"))["end"]
+    query = "SELECT CAST(product AS INT) FROM orders"
+    assert "topic orders, partition 0, offset 0" in dict(events(pages, query))["failed"]
+    assert "could not be read" in dict(events(pages, KSQLDB + query))["end"]
+
+
+def test_a_stopped_query_shows_its_record_and_the_statement_that_helps(pages, rest, kafka, url):
+    rest.run("CREATE STREAM numbers AS SELECT product, CAST(product AS INT) AS n FROM orders;")
+    [id] = [row[0] for row in pages.get("/sql/queries").rows() if row[3] == "NUMBERS"]
+    skip = f"ALTER QUERY {id} WITH (SKIP_RECORD='orders:0:0');"
+    eventually(lambda: skip in pages.get(f"/sql/queries/{id}").text)
+    assert "tea" in pages.get(f"/sql/queries/{id}").text
+    with running_console(kafka.bootstrap, sql=url, hidden_records=("orders",)) as address, Browser(address) as browser:
+        text = browser.get(f"/sql/queries/{id}").text
+        assert (skip in text, "tea" in text.replace("stream", "")) == (True, False)
+    found = run_here("doctor", "--bootstrap-server", kafka.bootstrap, "--sql", url, "--json").stdout
+    assert (skip in found, "tea" in found) == (True, True)
+    pages.act("sql-run", statements=skip)
+    eventually(lambda: "offset 1" in pages.get(f"/sql/queries/{id}").text)
+    rest.run("DROP STREAM numbers DELETE TOPIC;")
 
 
 def test_a_change_runs_only_after_its_preview(pages, rest):
@@ -98,12 +120,11 @@ def test_a_query_without_a_warning_ends_without_a_word(pages):
     assert dict(events(pages, "SELECT * FROM sold"))["end"] == ""
 
 
-def test_a_difference_from_standard_sql_is_noted_and_leaves_an_export_whole(pages):
-    for source in "orders", "sold":
-        query = f"SELECT * FROM {source} WHERE UCASE(product) NOT IN ('TEA')"
-        shown, (_, saved) = dict(events(pages, query)), exported(pages, query, "csv")
-        assert "IS NOT NULL AND" in shown["note"]
-        assert (saved["note"], saved["save"]) == (shown["note"], "results.csv")
+def test_a_caution_is_noted_and_leaves_an_export_whole(pages):
+    query = KSQLDB + "SELECT COLLECT_LIST(qty) FROM orders GROUP BY product EMIT CHANGES LIMIT 1"
+    shown, (_, saved) = dict(events(pages, query)), exported(pages, query, "csv")
+    assert "COLLECT_LIST keeps at most" in shown["note"]
+    assert (saved["note"], saved["save"]) == (shown["note"], "results.csv")
 
 
 def test_a_comment_ends_at_a_carriage_return(pages):
@@ -129,7 +150,7 @@ def test_an_export_is_whole_or_says_that_it_is_not(pages, monkeypatch):
     for query in "SELECT * FROM orders", "SELECT * FROM orders EMIT CHANGES LIMIT 3":
         text, found = exported(pages, query, "jsonl")
         assert (text.count("\n"), found["save"]) == (3, "results.jsonl")
-    _, found = exported(pages, "SELECT CAST(product AS INT) FROM orders", "csv")
+    _, found = exported(pages, KSQLDB + "SELECT CAST(product AS INT) FROM orders", "csv")
     assert found["save"] == "results-incomplete.csv"
     assert "could not be read" in found["note"]
     monkeypatch.setattr(export, "_MAX_CHARACTERS", 1)

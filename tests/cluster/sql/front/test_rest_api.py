@@ -20,7 +20,7 @@ from tests.support.waiting import SECONDS, eventually
 DELIMITED, KSQL = "application/vnd.ksqlapi.delimited.v1", "application/vnd.ksql.v1+json"
 AS_ARRAY = {"accept": KSQL}
 PULL = "SELECT * FROM sold WHERE product = 'tea';"
-HEADER = {"queryId": None, "columnNames": ["PRODUCT", "TOTAL"], "columnTypes": ["STRING", "INTEGER"]}
+HEADER = {"queryId": None, "columnNames": ["PRODUCT", "TOTAL"], "columnTypes": ["STRING", "BIGINT"]}
 
 
 @pytest.fixture(params=[False, True], ids=["HTTP/1.1", "HTTP/2"])
@@ -113,7 +113,7 @@ def test_a_pull_query_in_each_form(either):
     wishes = {"accept": f"{DELIMITED};q=0.25, application/json;q=0.5"}
     assert either.post("/query-stream", json={"sql": PULL}, headers=wishes).json() == [HEADER, ["tea", 5]]
     header, row = either.post("/query", json={"ksql": PULL}, headers=AS_ARRAY).json()
-    assert (header["header"]["schema"], row) == ("`PRODUCT` STRING, `TOTAL` INTEGER", {"row": {"columns": ["tea", 5]}})
+    assert (header["header"]["schema"], row) == ("`PRODUCT` STRING, `TOTAL` BIGINT", {"row": {"columns": ["tea", 5]}})
     assert either.post("/query", json={"ksql": PULL}, headers={"accept": "*/*"}).json()[1:] == [row]
     assert lines(either.post("/query", json={"ksql": PULL}, headers={"accept": DELIMITED})) == [HEADER, ["tea", 5]]
     del either.headers["accept"]
@@ -169,7 +169,9 @@ def test_values_keep_their_digits_on_the_way_in_and_out(rest):
         '{"d": 12345678901234567890.1234567891, "f": 0.5, "b": "AP8=", "t": 1, "m": {"k": [1, null]}, "s": {"x": 5000}}'
     )
     assert lines(rest.post("/inserts-stream", content='{"target": "typed"}\n' + given)) == [{"status": "ok", "seq": 0}]
-    answer = rest.post("/query-stream", json={"sql": "SELECT *, d - d AS z, f / 0 AS i FROM typed;"})
+    answer = rest.post(
+        "/query-stream", json={"sql": "SELECT *, d - d AS z, CAST('Infinity' AS DOUBLE) AS i FROM typed;"}
+    )
     row = answer.text.splitlines()[1]
     assert json.loads(row, parse_float=Decimal)[:6] == [
         Decimal("12345678901234567890.1234567891"),
@@ -264,7 +266,7 @@ def test_a_truncation_ends_a_query_whose_form_has_no_room_for_a_warning(rest, ka
     stream(rest, "cut")
     rest.run("CREATE TABLE was_cut (k STRING PRIMARY KEY, op STRING) WITH (kafka_topic='cut', value_format='JSON');")
     produce(kafka, "cut", b'{"op": "t"}')
-    query = {"sql": "SELECT k FROM was_cut EMIT CHANGES LIMIT 1;"}
+    query = {"sql": "SELECT k FROM was_cut EMIT CHANGES LIMIT 1;", "properties": {"barnabas.sql.dialect": "ksqldb"}}
     _, error = lines(rest.post("/query-stream", json=query))
     assert error["error_code"] == 40900
     produce(kafka, "cut", b'{"op": "c"}', b"a")

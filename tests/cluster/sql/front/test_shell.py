@@ -34,10 +34,11 @@ def place(request, kafka, url):
 def test_a_script_with_cr_line_ends_runs_and_shows_its_warning_once(place, kafka, request):
     topic = f"words{request.node.callspec.indices['place']}"
     kafka.create_topic(topic)
+    produce(kafka, topic, b'{"word": 7}')
     produce(kafka, topic, b'{"word": "tea"}')
-    done = run_here("sql", *place, "-e", f"-- words\rSELECT word FROM {topic}\rWHERE word NOT IN ('milk');\r")
+    done = run_here("sql", *place, "-e", f"-- words\rSELECT word FROM {topic}\rWHERE word IS NOT NULL;\r")
     assert (done.returncode, done.stdout.split()[-1]) == (0, "tea")
-    assert done.stderr.count("Warning: NOT IN is true if WORD is NULL") == 1
+    assert done.stderr.count("Warning: The field WORD has") == 1
 
 
 def test_a_query_may_begin_with_with(place, kafka, request):
@@ -97,7 +98,7 @@ def test_a_script_keeps_its_properties_and_variables_and_stops_at_an_error(place
         ("SHOW FUNCTIONS", "ABS SCALAR"),
         ("SHOW PROPERTIES", "ksql.service.id default_"),
         ("DEFINE a = 'b'; DEFINE c = 'd'; UNDEFINE A; SHOW VARIABLES", "----- c d"),
-        ("DESCRIBE sold EXTENDED", "PRODUCT STRING key TOTAL INTEGER"),
+        ("DESCRIBE sold EXTENDED", "PRODUCT STRING key TOTAL BIGINT"),
         ("DESCRIBE FUNCTION ucase", "Arguments Returns"),
         ("EXPLAIN SELECT ARRAY[STRUCT(a := 1.5)] AS x FROM orders EMIT CHANGES", "X ARRAY<STRUCT<A DECIMAL(2, 1)>>"),
     ],
@@ -136,7 +137,19 @@ def test_a_record_that_cannot_be_read_is_mentioned(place, kafka, request):
     kafka.create_topic(name)
     produce(kafka, name, b"{")
     script = f"CREATE STREAM {name} (n INT) WITH (kafka_topic='{name}', value_format='JSON'); SELECT * FROM {name}"
-    assert run_here("sql", *place, "-e", script).stderr.startswith("Warning: 1 record could not be read")
+    done = run_here("sql", *place, "-e", script)
+    assert (done.returncode, f"topic {name}, partition 0, offset 0" in done.stderr) == (1, True)
+    skipping = "--set=ksql.fail.on.deserialization.error=false"
+    done = run_here("sql", *place, skipping, "-e", script.replace("STREAM", "STREAM IF NOT EXISTS"))
+    assert (done.returncode, "Warning: 1 record could not be read" in done.stderr) == (0, True)
+
+
+def test_a_script_without_a_server_fails_if_its_query_stops(kafka):
+    kafka.create_topic("cents")
+    produce(kafka, "cents", b'{"n": 19.99}')
+    script = "CREATE STREAM c (n INT) WITH (kafka_topic='cents', format='JSON'); CREATE STREAM whole AS SELECT * FROM c"
+    done = run_here("sql", "--bootstrap-server", kafka.bootstrap, "-e", script)
+    assert (done.returncode, "N: 19.99 has a fraction" in done.stderr) == (1, True)
 
 
 def test_a_script_without_a_server_says_that_its_queries_have_stopped(kafka, url):

@@ -3,6 +3,7 @@
 import json
 import sys
 from base64 import b64encode
+from contextlib import nullcontext
 
 import pytest
 
@@ -11,8 +12,9 @@ from barnabas.client.schemas.framing import prefix
 from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowHeader, SourceColumn
 from barnabas.protocol.types import encode_varint
 from barnabas.schemas.change_headers import NO_SECRET, SEAL, SECRETS, Seals, Values
-from barnabas.sql.dialect import STANDARD
+from barnabas.sql.dialect import DIALECT, STANDARD
 from barnabas.sql.engine.cautions import about_formats, about_units
+from barnabas.sql.errors import SqlError
 from barnabas.sql.execution import build, pull_rows
 from barnabas.sql.language.parser import parse
 from barnabas.sql.language.scripts import split
@@ -179,8 +181,11 @@ def test_no_pull_query_computes_on_a_placeholder(select, rows, failed):
     )
     script, failures = Script([]), []
     script.execute(create)
-    read = pull_rows(plan(parse(pull), script.catalog, Facts()))
-    assert read([(1,), (2,)], [({"BIO": LARGE},), ({"BIO": "a"},)], [0, 0], failures) == rows
+    entries = [(1,), (2,)], [({"BIO": LARGE},), ({"BIO": "a"},)], [0, 0]
+    with pytest.raises(SqlError, match="AFTER->BIO") if failed else nullcontext():
+        assert pull_rows(plan(parse(pull), script.catalog, Facts()))(*entries) == rows
+    read = pull_rows(plan(parse(pull), script.catalog, Facts(properties={DIALECT: "ksqldb"})))
+    assert read(*entries, failures) == rows
     assert [index for index, error in failures if "AFTER->BIO" in str(error)] == failed
 
 
