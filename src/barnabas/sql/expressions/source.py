@@ -18,8 +18,6 @@ class Source:
 
     def __init__(self, report: Report, dialect: Dialect, row: str = "row") -> None:
         """After a failure, `report` gets the value of the Python text `row`."""
-        if isinstance(dialect, str):
-            dialect, row, dialect
         self.out = Emitter(report, dialect, row)
 
     def constant(self, value: object) -> str:

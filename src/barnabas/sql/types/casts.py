@@ -17,6 +17,7 @@ from barnabas.sql.types.inexact import maybe_refuse
 from barnabas.sql.types.model import BYTES, DOUBLE, NULL, STRING, ArrayType, DecimalType, MapType, SqlType, StructType
 
 Convert = Callable[[Any], Any]
+_NOT_FINITE = {"nan", *(sign + word for sign in ("", "+", "-") for word in ("inf", "infinity"))}
 _FLAGS = {"1": True, "on": True, "0": False, "off": False}
 
 
@@ -72,8 +73,9 @@ def _flag(value: str) -> bool:
 
 
 def _double(value: str) -> float:
-    number = text.parse_double(value)
-    if math.isinf(number) and "Infinity" not in value:
+    if value.strip().lower() in _NOT_FINITE:
+        return float(value)
+    if math.isinf(number := text.parse_double(value)):
         raise EvaluationError(f"{value[:100]!r} does not fit into a DOUBLE")
     return number
 

@@ -18,7 +18,8 @@ SETTING = "barnabas.sql.inexact.results"
 def results(select, first="", values=(MOST,)):
     records = ",".join(f'{{"topic": "t", "value": {{"a": {each}}}}}' for each in values)
     result = run(
-        f"SET 'barnabas.sql.dialect'='ksqldb'; {first} CREATE STREAM s (a INT, t STRING) WITH (kafka_topic='t', format='JSON');"
+        f"SET 'barnabas.sql.dialect'='ksqldb'; {first}"
+        "CREATE STREAM s (a INT, t STRING) WITH (kafka_topic='t', format='JSON');"
         f"CREATE {'TABLE' if 'GROUP' in select else 'STREAM'} o AS SELECT {select};",
         read_inputs(f'{{"inputs": [{records}]}}'.encode()),
     )

@@ -84,6 +84,7 @@ standard: CAST(0.1E0 AS DECIMAL(21, 20)) -> Decimal('0.10000000000000000000')
 standard: CAST(CAST('09:30:05.250' AS TIME) AS VARCHAR(3)) -> '09:30:05.250'
 standard: 1.0000 / 0.5 -> Decimal('2.0000000000000000')
 standard: 1.0 / 3 -> Decimal('0.3333333333333333')
+standard: CAST('-inf' AS DOUBLE) -> -inf
 standard: CAST('NaN' AS DOUBLE) -> nan
 standard: NULL + 1 -> None
 standard: 1 = NULL -> None
@@ -103,7 +104,7 @@ ksqldb: CAST(1E0 / 0 AS DECIMAL(3, 1)) -> does not fit
 1.0 / 0.0 -> division by zero
 CAST('2147483648' AS INT) -> is not an INTEGER
 CAST('1_000' AS BIGINT) -> is not a BIGINT
-CAST('inf' AS DOUBLE) -> is not a number
+ksqldb: CAST('inf' AS DOUBLE) -> is not a number
 CAST(99.95 AS DECIMAL(3, 1)) -> does not fit into DECIMAL(3, 1)
 CAST('1e999999' AS DECIMAL(3, 1)) -> does not fit
 CAST('2023-02-29' AS DATE) -> has no day 29

@@ -180,12 +180,17 @@ def _define_standard_rounding(name: str, mode: str, doc: str) -> None:
     def rounding(_: Decimal) -> str:
         return mode
 
+    def to_whole(x: float) -> float:
+        fraction, whole = math.modf(x)
+        return whole + ((fraction >= 0.5) - (fraction <= -0.5) if mode == decimal.ROUND_HALF_UP else 0)
+
     fit = fitter(wide := DecimalType(20, 0))
     define_rounding(define, name, rounding, doc)
     define(name, "x BIGINT, places INTEGER -> DECIMAL", result_type=lambda _: wide)(
         lambda x, places: fit(_to_places(Decimal(x), places, rounding))
     )
-    define(name, "x DOUBLE, [places INTEGER] -> DOUBLE")(partial(rounded_double, rounding))
+    define(name, "x DOUBLE -> DOUBLE")(to_whole)
+    define(name, "x DOUBLE, places INTEGER -> DOUBLE")(partial(rounded_double, rounding))
 
 
 _define_standard_rounding(
