@@ -6,6 +6,7 @@ from functools import partial
 
 from barnabas.runtime.environment import in_thread
 from barnabas.sql.engine.context import Request
+from barnabas.sql.engine.facts import planning_properties
 from barnabas.sql.engine.refusals import Refused
 from barnabas.sql.engine.results import Entity, entity
 from barnabas.sql.engine.settings import DEFAULTS, SETTINGS, full_name
@@ -41,7 +42,8 @@ class Script:
     async def _insert(self, request: Request, statement: tree.InsertValues) -> None:
         while self._target is None or self._target.source is not request.catalog.sources.get(statement.target):
             self._target = await open_target(request, f"`{statement.target}`", self._producer)
-        row = await in_thread(partial(plan, statement, request.catalog, Facts()))  # a function may take seconds
+        facts = Facts(properties=planning_properties(request.properties))
+        row = await in_thread(partial(plan, statement, request.catalog, facts))  # a function may take seconds
         assert isinstance(row, NewRow)
         await (await self._target.send(row)).wait()
 

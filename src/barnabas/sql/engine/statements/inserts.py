@@ -33,7 +33,7 @@ class Target:
         self.source: Final = source
         self._request: Final = request
         self._producer: Final = producer
-        dialect = request.properties.dialect
+        self._dialect = dialect = request.properties.dialect
         self._codecs: Final = codecs_of(source, request.link.registry, dialect=dialect)
         fields = (*source.key_columns, *source.value_columns)
         self._converters: Final = {each.name: converter(each.type, dialect=dialect) for each in fields} | {
@@ -80,7 +80,7 @@ class Target:
         if (values.get("ROWTIME") or 0) < 0:
             raise SqlError("ROWTIME cannot be negative.")
         value = tuple(values.get(column.name) for column in source.value_columns)
-        return NewRow(source, None if key in ((), (None,)) else key, value, values.get("ROWTIME"))
+        return NewRow(source, None if key in ((), (None,)) else key, value, self._dialect, values.get("ROWTIME"))
 
 
 async def open_target(request: Request, name: str, producer: RawProducer) -> Target:
