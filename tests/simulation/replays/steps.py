@@ -246,7 +246,7 @@ class Pair(Step):
 
     def sql(self):
         first, second = (self.after, self.before) if self.how == "RIGHT" else (self.before, self.after)
-        key = "ROWKEY" if self.how == "FULL OUTER" else f"l.{self.by}"
+        key = {"FULL OUTER": "ROWKEY", "RIGHT": f"r.{self.other_by}"}.get(self.how, f"l.{self.by}")
         return (
             f"CREATE STREAM $out AS SELECT {key} AS k, {_JOINED} FROM $rows l {self.how} JOIN $other r"
             f" WITHIN ({first} MILLISECONDS, {second} MILLISECONDS) GRACE PERIOD {self.grace} MILLISECONDS"
@@ -366,7 +366,8 @@ class JoinTables(Step):
         return f"$rows.{_METHODS[self.how]}(app.table('$other'), joined{on}, name='$out')"
 
     def sql(self):
-        return f"CREATE TABLE $out AS {self._select('ROWKEY' if self.how == 'FULL OUTER' else 'l.k')};"
+        key = {"FULL OUTER": "ROWKEY", "RIGHT": "r.k"}.get(self.how, "l.k")
+        return f"CREATE TABLE $out AS {self._select(key)};"
 
     def batch(self):
         return self._select("COALESCE(l.k, r.k)")
