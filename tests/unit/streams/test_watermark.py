@@ -386,3 +386,18 @@ def test_a_record_that_misses_its_row_because_the_history_is_over_is_counted():
 def test_a_table_cannot_be_loaded_first_if_nothing_waits():
     with pytest.raises(TopologyError, match="max_task_idle=None"):
         App("shop", max_task_idle=None).table("prices", load_first=True)
+
+
+def test_the_time_of_a_joins_faster_stream_closes_no_window_beyond_what_the_survey_has_followed():
+    app = App("shop")
+    left, right = (app.stream(topic, key=str, value=int).rekey(lambda _: "all") for topic in ("in", "other"))
+    left.left_join(right, lambda *pair: str(pair), within=2, grace=0).to("out")
+    tasks = Tasks(app, is_governed=True)
+    tasks.send("other", 100, key="a", timestamp=100_000)
+    send(tasks, [10, 200])
+    task = last_task(tasks)
+    ends = {topic: len(tasks.logs[topic, 0]) for topic in task.topics}
+    sources = dict.fromkeys(task.topics, 100_000)
+    task.governor.offer(Watermark(time=100_000, ends=ends, cut=ends, wanted=-1, sources=sources))
+    tasks.advance(1)
+    assert not tasks.written("out")

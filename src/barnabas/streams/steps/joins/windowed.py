@@ -165,11 +165,10 @@ class WindowJoin(WindowedStep):
 
     @property
     def awaits_time(self) -> bool:
-        return any(backlog.may_have_records for backlog in self._unmatched.values())
+        """Not while a side is ahead: the other partitions' time may be that side's, and would lift the limit to it."""
+        return not self._is_ahead and any(backlog.may_have_records for backlog in self._unmatched.values())
 
     def follow(self, time: int) -> None:
-        if self._is_ahead:
-            return
         enough = self.context.marks.get(self.time_mark, time) + self._window.retention + 1
         self._silent_time = max(self._silent_time, min(time, enough))
         self._raise_mark(self._followed_mark, min(self._silent_time, self._limit))
