@@ -172,6 +172,11 @@ class WorkerSettings(ClientSettings):
         return self.exactly_once_source_support == "enabled"
 
     @property
+    def fences_tasks(self) -> bool:
+        """Whether a source's new tasks wait until all earlier ones are fenced. That needs every worker of the group."""
+        return self.exactly_once_source_support in ("preparing", "enabled")
+
+    @property
     def override_policy(self) -> str:
         name = self.connector_client_config_override_policy
         return name.rpartition(".")[2].removesuffix("ConnectorClientConfigOverridePolicy")

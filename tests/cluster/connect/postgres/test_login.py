@@ -1,9 +1,12 @@
 """The connector logs in with its own settings, and with nothing of the worker's."""
 
+import psycopg
 import pytest
 import trustme
 
 from barnabas.connect.api import ConnectError, RetriableError, SettingError
+from barnabas.connect.connectors import database_tls
+from barnabas.connect.connectors.sql.address import Address
 from tests.support.connect.debezium.in_a_driver import Watcher
 from tests.support.waiting import eventually
 
@@ -93,3 +96,34 @@ def test_the_workers_certificate_is_not_borrowed(postgres, authority, monkeypatc
     monkeypatch.setenv("PGSSLKEY", private(tmp_path / ".postgresql/postgresql.key", pem))
     with pytest.raises(SettingError, match="requires a valid client certificate"):
         validate(postgres, {"database.user": "holder", "database.sslmode": "require"})
+
+
+def poll_with(postgres, options):
+    url = f"jdbc:postgresql://127.0.0.1:{postgres.port}/postgres?{options}"
+    Address.parse(url).connect("postgres", postgres.password, creates=False).close()
+
+
+@pytest.mark.parametrize("mode", [None, "allow", "prefer", "require"])
+def test_a_named_ca_is_the_only_way_in(postgres, authority, tmp_path, mode):
+    right = private(tmp_path / "right.pem", authority.cert_pem.bytes())
+    wrong = private(tmp_path / "wrong.pem", trustme.CA().cert_pem.bytes())
+    settings, option = ({"database.sslmode": mode}, f"&sslmode={mode}") if mode else ({}, "")
+    validate(postgres, settings | {"database.sslrootcert": right})
+    poll_with(postgres, f"sslrootcert={right}{option}")
+    with pytest.raises(SettingError, match="certificate verify failed"):
+        validate(postgres, settings | {"database.sslrootcert": wrong})
+    with pytest.raises(psycopg.OperationalError, match="certificate verify failed"):
+        poll_with(postgres, f"sslrootcert={wrong}{option}")
+
+
+@pytest.mark.parametrize("has_tls", [False, True])
+def test_a_server_elsewhere_is_verified_until_the_user_chooses(postgres, request, monkeypatch, has_tls):
+    if has_tls:
+        request.getfixturevalue("authority")
+    monkeypatch.setattr(database_tls, "is_loopback", lambda _: False)
+    with pytest.raises(SettingError, match=r"database\.sslmode=prefer$"):
+        validate(postgres, {})
+    with pytest.raises(psycopg.OperationalError, match=r"option sslmode=prefer$"):
+        poll_with(postgres, "")
+    validate(postgres, {"database.sslmode": "prefer"})
+    poll_with(postgres, "sslmode=prefer")

@@ -53,3 +53,10 @@ def test_only_the_default_does_without_tls(db, only):
     drained(db, {"database.ssl.mode": "preferred"})
     with pytest.raises(REFUSED, match="SSL is required"):
         drained(db, {"database.ssl.mode": "required"})
+
+
+def test_a_server_elsewhere_is_verified_until_the_user_chooses(db, monkeypatch):
+    monkeypatch.setattr("barnabas.connect.connectors.database_tls.is_loopback", lambda _: False)
+    with pytest.raises(ConnectError, match=r"database\.ssl\.mode=preferred"):
+        drained(db, {"database.ssl.mode": ""})
+    drained(db, {"database.ssl.mode": "preferred"})

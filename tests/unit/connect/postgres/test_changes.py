@@ -107,7 +107,7 @@ def test_an_offset_that_makes_no_sense_is_refused(offset):
         {"column.mask.with.some.chars": "a"},
         {"column.mask.hash.SHA-256.with.salt.x": "a"},
         {"unavailable.value.placeholder": "hex:0"},
-        {"database.sslrootcert": "", "database.sslmode": "verify-full"},
+        {"database.sslrootcert": "", "database.sslmode": "verify-ca"},
         {"heartbeat.action.query": "SELECT 1"},
         {"include.schema.changes": "true"},
         {"signal.data.collection": "signals"},

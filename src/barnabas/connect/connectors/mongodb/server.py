@@ -264,7 +264,7 @@ def _client(settings: MongodbSettings, listener: monitoring.CommandListener) -> 
         "username": settings.mongodb_user,
         "password": settings.mongodb_password,
         "authSource": settings.mongodb_authsource or (has_password and "admin"),  # not the URL's database
-        "tls": settings.mongodb_ssl_enabled and "ssl" not in given,
+        "tls": settings.tls().level != "off" and "ssl" not in given,
         "tlsAllowInvalidHostnames": settings.mongodb_ssl_invalid_hostname_allowed,
         "tlsCAFile": str(settings.mongodb_ssl_truststore or ""),
         "tlsCertificateKeyFile": str(settings.mongodb_ssl_keystore or ""),

@@ -8,7 +8,9 @@ from typing import Final, Literal
 from urllib.parse import unquote_plus
 
 from barnabas.connect.api import SettingError, setting
+from barnabas.connect.api.errors import as_setting_error
 from barnabas.connect.connectors.capture.settings import EVENTS, SELECTION, SERVER, ChangeSettings, expect
+from barnabas.connect.connectors.database_tls import Tls, tls_for
 from barnabas.connect.connectors.mongodb.java_settings import MONGODB
 
 URL: Final = "mongodb.connection.string"
@@ -28,7 +30,9 @@ class MongodbSettings(ChangeSettings):
     mongodb_user: str = setting("A user who may read the collections and their changes.", default="", group=SERVER)
     mongodb_password: str = setting("The user's password.", default="", secret=True, importance="high", group=SERVER)
     mongodb_authsource: str = setting("The database that has the user. By default admin.", default="", group=SERVER)
-    mongodb_ssl_enabled: bool = setting("Whether to use TLS.", default=False, group=SERVER)
+    mongodb_ssl_enabled: bool | None = setting(
+        "Whether to use TLS. By default yes, except on loopback without a CA.", default=None, group=SERVER
+    )
     mongodb_ssl_invalid_hostname_allowed: bool = setting(
         "Whether the server's certificate may have another name.", default=False, group=SERVER
     )
@@ -100,6 +104,8 @@ class MongodbSettings(ChangeSettings):
             raise SettingError(URL, "name files in mongodb.ssl.truststore and mongodb.ssl.keystore")
         if options.get("authmechanism", "DEFAULT") not in _MECHANISMS:
             raise SettingError(URL, f"authMechanism must be one of {', '.join(_MECHANISMS)}")
+        with as_setting_error("mongodb.ssl.enabled", ValueError):
+            self.tls()
         form = {"deployment": "", "database": r"[^.\s]+", "collection": r"[^.\s]+\..+"}[self.capture_scope]
         expect("capture.target", self.capture_target, form, "name the database or database.collection of capture.scope")
         for entry in self.field_exclude_list:
@@ -111,6 +117,23 @@ class MongodbSettings(ChangeSettings):
                 raise SettingError("field.exclude.list", "_id cannot be hidden, because it is each record's key")
         for entry in self.field_renames:
             expect("field.renames", entry, rf"{_FIELD}:[^.:]+", "write database.collection.field:name")
+
+    def tls(self) -> Tls:
+        options = self.url_options
+        in_url = options.get("tls", options.get("ssl"))
+        is_on = self.mongodb_ssl_enabled if in_url is None else in_url.lower() == "true"
+        # For the driver, these ask for TLS.
+        is_implied = self.mongodb_ssl_keystore or self.mongodb_ssl_invalid_hostname_allowed
+        is_implied = is_implied or self.mongodb_connection_string.startswith("mongodb+srv")
+        if in_url is None and (is_implied or any(name.startswith("tls") for name in options)):
+            is_on = True
+        return tls_for(
+            [re.sub(r":\d+$", "", unquote_plus(host)) for host in self.address.split(",")],
+            None if is_on is None else "host" if is_on else "off",
+            has_ca=self.mongodb_ssl_truststore is not None,
+            on_loopback="off",
+            way_out="mongodb.ssl.enabled=false",
+        )
 
     @property
     def url_options(self) -> dict[str, str]:

@@ -60,7 +60,7 @@ class MongodbSource(ChangeSource[MongodbSettings]):
                 if (reason := server.unfitness()) is None:
                     server.collections()
         except PyMongoError as error:
-            reason = f"cannot connect: {text_of(error)}"
+            reason = f"cannot connect: {self._text_of(error)}"
         if reason:
             raise SettingError(URL, reason)
 
@@ -83,10 +83,14 @@ class MongodbSource(ChangeSource[MongodbSettings]):
         except PyMongoError as error:
             if is_gap(error):
                 return self._accept_gap(f"the oplog no longer has the connector's position ({text_of(error)})")
-            raise self._failure(f"MongoDB: {text_of(error)}", is_passing=is_passing(error)) from None
+            raise self._failure(f"MongoDB: {self._text_of(error)}", is_passing=is_passing(error)) from None
         self._batches = batches
         self._offer(self._position.to_offset(), is_urgent=bool(records))
         return records
+
+    def _text_of(self, error: PyMongoError) -> str:
+        text = text_of(error)
+        return self.settings.tls().explained(text) if "SSL" in text else text
 
     def _accept_gap(self, reason: str) -> list[SourceRecord]:
         if self.settings.snapshot_mode not in ("when_needed", "always"):

@@ -15,7 +15,7 @@ from barnabas.connect.api import SettingError
 from barnabas.connect.connectors.capture.task import Stopping
 from barnabas.connect.connectors.mysql.settings import MysqlSettings
 from barnabas.connect.connectors.mysql.wire import result_row
-from barnabas.connect.connectors.mysql_login import TLS_MODES, log_in
+from barnabas.connect.connectors.mysql_login import log_in
 
 _SESSION: Final = """
     SET time_zone = '+00:00', sql_mode = 'ALLOW_INVALID_DATES', sql_select_limit = 18446744073709551615,
@@ -33,7 +33,7 @@ class Connection:
         self._is_stopping: Final = is_stopping
         try:
             self._driver = log_in(
-                TLS_MODES[settings.database_ssl_mode],
+                settings.tls(),
                 settings.database_ssl_truststore,
                 self._identify,
                 settings.connect_timeout_ms / 1000,

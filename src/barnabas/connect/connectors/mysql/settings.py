@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Final, Literal
 
 from barnabas.connect.api import SettingError, setting
+from barnabas.connect.api.errors import as_setting_error
 from barnabas.connect.connectors import java_settings
 from barnabas.connect.connectors.capture.settings import (
     EVENTS,
@@ -16,6 +17,8 @@ from barnabas.connect.connectors.capture.settings import (
     CaptureSettings,
     expect,
 )
+from barnabas.connect.connectors.database_tls import Tls, tls_for
+from barnabas.connect.connectors.mysql_login import TLS_MODES
 
 SYSTEM_DATABASES: Final = ("mysql", "sys", "information_schema", "performance_schema")
 
@@ -31,17 +34,25 @@ class MysqlSettings(CaptureSettings):
     database_server_id: int = setting(
         "A number that no other replica or connector of the server has.", minimum=1, maximum=2**32 - 1, group=SERVER
     )
-    database_ssl_mode: Literal[
-        "disabled",
-        "preferred",
-        "required",
-        "verify_ca",
-        "verify_identity",
-        "disable",
-        "trust",
-        "verify-ca",
-        "verify-full",
-    ] = setting("Whether to use TLS, and how to check the server.", default="preferred", group=SERVER)
+    database_ssl_mode: (
+        Literal[
+            "disabled",
+            "preferred",
+            "required",
+            "verify_ca",
+            "verify_identity",
+            "disable",
+            "trust",
+            "verify-ca",
+            "verify-full",
+        ]
+        | None
+    ) = setting(
+        "Whether to use TLS, and how to check the server. "
+        "By default verify_identity, but preferred on loopback without a CA.",
+        default=None,
+        group=SERVER,
+    )
     database_ssl_truststore: Path | None = setting("The CAs to trust, as PEM.", default=None, group=SERVER)
     database_ssl_keystore: Path | None = setting(
         "The client's certificate and key, as PEM.", default=None, group=SERVER
@@ -95,8 +106,17 @@ class MysqlSettings(CaptureSettings):
             raise SettingError("snapshot.mode", "use no_data, or give an offset to begin earlier in the binlog")
         if self.include_query and self.hides_columns:
             raise SettingError("include.query", "statements would show the values of hidden columns")
-        if self.database_ssl_truststore and not self.database_ssl_mode.startswith("verify"):
-            raise SettingError("database.ssl.mode", "only verify_ca and verify_identity use the truststore")
+        with as_setting_error("database.ssl.mode", ValueError):
+            self.tls()
+
+    def tls(self) -> Tls:
+        return tls_for(
+            [self.database_hostname],
+            TLS_MODES.get(self.database_ssl_mode or ""),
+            has_ca=self.database_ssl_truststore is not None,
+            on_loopback="if offered",
+            way_out="database.ssl.mode=preferred",
+        )
 
     @property
     def batch_bytes(self) -> int:

@@ -12,7 +12,7 @@ import psycopg
 from psycopg import pq, sql
 
 from barnabas.connect.connectors.capture.task import Stopping
-from barnabas.connect.connectors.libpq import NO_FILE, without_borrowing
+from barnabas.connect.connectors.libpq import NO_FILE, connect
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 
 _SESSION: Final = """
@@ -45,8 +45,9 @@ class Connection:
     ) -> None:
         self._settings: Final = settings
         self._is_stopping: Final = is_stopping
-        options: dict[str, Any] = without_borrowing(_options(settings, for_replication))
-        self._psycopg: Final = psycopg.connect(autocommit=True, prepare_threshold=None, **options)
+        tls, of_tls = settings.tls()
+        options = {**_options(settings, for_replication), **of_tls}
+        self._psycopg: Final = connect(tls, options, autocommit=True)
         self._libpq: Final = self._psycopg.pgconn
         self.is_copying = False
         self.while_waiting: Callable[[], None] = lambda: None
@@ -169,8 +170,6 @@ def _options(settings: PostgresSettings, for_replication: bool) -> dict[str, obj
         "dbname": settings.database_dbname,
         "user": settings.database_user,
         "password": settings.database_password,
-        "sslmode": settings.database_sslmode,
-        "sslrootcert": str(settings.database_sslrootcert or NO_FILE),
         "sslcert": str(settings.database_sslcert or NO_FILE),
         "sslkey": str(settings.database_sslkey or NO_FILE),
         "sslpassword": settings.database_sslpassword or "none",  # without one, OpenSSL would ask at the terminal

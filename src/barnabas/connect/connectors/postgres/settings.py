@@ -6,8 +6,11 @@ from pathlib import Path
 from typing import Final, Literal
 
 from barnabas.connect.api import SettingError, setting
+from barnabas.connect.api.errors import as_setting_error
 from barnabas.connect.connectors import java_settings
 from barnabas.connect.connectors.capture.settings import EVENTS, SELECTION, SERVER, TYPES, CaptureSettings, expect
+from barnabas.connect.connectors.database_tls import Tls
+from barnabas.connect.connectors.libpq import libpq_tls
 
 _SLOT: Final = "Slot and publication"
 
@@ -21,8 +24,10 @@ class PostgresSettings(CaptureSettings):
     database_user: str = setting("A role that has REPLICATION, and may read the tables.", group=SERVER)
     database_password: str = setting("The role's password.", default="", secret=True, importance="high", group=SERVER)
     database_dbname: str = setting("The database whose changes to read.", group=SERVER)
-    database_sslmode: Literal["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] = setting(
-        "Whether to use TLS, and how to check the server.", default="prefer", group=SERVER
+    database_sslmode: Literal["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] | None = setting(
+        "Whether to use TLS, and how to check the server. By default verify-full, but prefer on loopback without a CA.",
+        default=None,
+        group=SERVER,
     )
     database_sslrootcert: Path | None = setting("The CAs to trust, as PEM.", default=None, group=SERVER)
     database_sslcert: Path | None = setting("The client's certificate, as PEM.", default=None, group=SERVER)
@@ -93,9 +98,14 @@ class PostgresSettings(CaptureSettings):
         expect("publication.name", self.publication_name, r"[^\0]{1,63}", "use 1 to 63 characters")
         placeholders = r"hex:([0-9a-fA-F]{2})+|(?!hex:).+"
         expect("unavailable.value.placeholder", self.unavailable_value_placeholder, placeholders, "give text or hex")
-        if self.database_sslmode.startswith("verify") and self.database_sslrootcert is None:
-            raise SettingError("database.sslrootcert", f"{self.database_sslmode} needs the CA's certificate")
+        if self.database_sslmode == "verify-ca" and self.database_sslrootcert is None:
+            raise SettingError("database.sslrootcert", "verify-ca needs the CA's certificate")
+        with as_setting_error("database.sslmode", ValueError):
+            self.tls()
         super().check()
+
+    def tls(self) -> tuple[Tls, dict[str, str]]:
+        return libpq_tls(self.database_hostname, self.database_sslmode, self.database_sslrootcert, "database.sslmode")
 
     @property
     def placeholder(self) -> bytes:

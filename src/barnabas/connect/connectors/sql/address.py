@@ -12,7 +12,8 @@ from urllib.parse import parse_qsl, unquote
 
 from barnabas import system
 from barnabas.connect.api import ConnectError
-from barnabas.connect.connectors.libpq import NO_FILE, without_borrowing
+from barnabas.connect.connectors.database_tls import Tls, tls_for
+from barnabas.connect.connectors.libpq import NO_FILE, connect, libpq_tls
 from barnabas.connect.connectors.mysql_login import TLS_MODES, log_in
 from barnabas.installation import install_command
 
@@ -65,7 +66,7 @@ _CONNECT_SECONDS: Final = 10
 
 
 def _implied_mode(kind: str, options: Mapping[str, str]) -> str:
-    """Without options, MySQL's driver for Java takes TLS if it is offered, and MariaDB's does not."""
+    """What the older options ask for. Empty if they choose nothing."""
     uses, requires, verifies = (
         options.get(name, "").lower() for name in ("useSSL", "requireSSL", "verifyServerCertificate")
     )
@@ -76,7 +77,7 @@ def _implied_mode(kind: str, options: Mapping[str, str]) -> str:
         if verifies == "false" or (not verifies and options.get("trustServerCertificate", "").lower() == "true"):
             return "preferred" if (kind, requires) == ("mysql", "false") else "required"
         return "verify_ca" if options.get("disableSslHostnameVerification", "").lower() == "true" else "verify_identity"
-    return "preferred" if kind == "mysql" else "disabled"
+    return "preferred" if "false" in (requires, verifies) and kind == "mysql" else ""
 
 
 def _tls_versions(options: Mapping[str, str]) -> list[str]:
@@ -97,6 +98,8 @@ class Address:
     host: str = ""
     port: int = 0
     options: Mapping[str, str] = field(default_factory=dict, repr=False)
+    prefers_tls: bool = True
+    """On loopback. MariaDB's driver for Java does not take TLS unasked."""
 
     @staticmethod
     def parse(url: str, user: str | None = None) -> Address:
@@ -127,7 +130,23 @@ class Address:
         of_user = user or options.get("user") if dialect == "postgresql" else None
         if not (database := unquote(found["database"]) or of_user):
             raise ValueError("name the database after the slash")
-        return Address(dialect, database, found["host"] or found["ipv6"], port, options)
+        address = Address(dialect, database, found["host"] or found["ipv6"], port, options, found["kind"] != "mariadb")
+        (address._libpq_tls if dialect == "postgresql" else address._mariadb_tls)()
+        return address
+
+    def _libpq_tls(self) -> tuple[Tls, dict[str, str]]:
+        options = self.options
+        mode = options.get("sslmode") or {"true": "verify-full", "false": "prefer"}.get(options.get("ssl", "").lower())
+        return libpq_tls(self.host, mode and mode.lower(), options.get("sslrootcert"), "the URL's option sslmode")
+
+    def _mariadb_tls(self) -> Tls:
+        return tls_for(
+            [self.host],
+            TLS_MODES.get(self.options["sslMode"].lower()),
+            has_ca=bool(self.options.get("serverSslCert")),
+            on_loopback="if offered" if self.prefers_tls else "off",
+            way_out="the URL's option sslMode=preferred",
+        )
 
     def files(self) -> Iterator[Path]:
         """The worker's files that a connection opens."""
@@ -157,12 +176,9 @@ class Address:
         return connection
 
     def _connect_postgresql(self, user: str, password: str) -> Any:
-        import psycopg  # noqa: PLC0415 - an extra
-
         from barnabas.connect.connectors.sql.loaders import read_all_times  # noqa: PLC0415 - it imports psycopg
 
-        options = self.options
-        mode = options.get("sslmode", "verify-full" if options.get("ssl", "").lower() == "true" else "prefer").lower()
+        options, (tls, of_tls) = self.options, self._libpq_tls()
         search_path = re.sub(r"([\s\\])", r"\\\1", options.get("currentSchema", ""))
         own = dict(  # noqa: C408 - these are keyword arguments
             host=self.host,
@@ -170,8 +186,6 @@ class Address:
             dbname=self.database,
             user=user,
             password=password,
-            sslmode=mode,
-            sslrootcert=options.get("sslrootcert", "system" if mode == "verify-full" else NO_FILE),
             sslcert=options.get("sslcert", NO_FILE),
             sslkey=options.get("sslkey", NO_FILE),
             sslpassword="none",  # without one, OpenSSL would ask at the terminal
@@ -182,9 +196,7 @@ class Address:
             keepalives_idle=30,
             tcp_user_timeout=60_000,
         )
-        given: dict[str, Any] = without_borrowing(own)
-        # Prepared statements break behind PgBouncer, and when a table changes.
-        connection = psycopg.connect(**given, prepare_threshold=None)
+        connection = connect(tls, {**own, **of_tls})
         read_all_times(connection)
         return connection
 
@@ -198,7 +210,7 @@ class Address:
             context.minimum_version, context.maximum_version = versions[0], versions[-1]
 
         return log_in(
-            TLS_MODES[self.options["sslMode"].lower()],
+            self._mariadb_tls(),
             self.options.get("serverSslCert"),
             limit_versions,
             int(self.options.get("connectTimeout", 0)) / 1000 or _CONNECT_SECONDS,
