@@ -16,6 +16,8 @@ LONGEST_NAME: Final = 100
 LONGEST_SIGNAL: Final = 64 << 10
 MISSED_EVENTS: Final = "missed-events"
 """The type of the signal that a worker sends for a sink. Its data are a list of `MissedEvents`."""
+STORE_OFFSETS: Final = f'{{"type":"{MISSED_EVENTS}","data":[]}}'
+"""The signal with which a comparison asks a source or a sink to store its offsets now. It asks for no snapshot."""
 
 
 class SignalSettings(Settings, ABC):

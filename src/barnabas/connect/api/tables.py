@@ -21,6 +21,15 @@ class TableState(Struct, frozen=True, omit_defaults=True):
     command: str = ""
 
 
+class Doubt(Struct, frozen=True, array_like=True):
+    """Something has happened after which a copy may differ. The worker then compares it, once for each doubt."""
+
+    reason: str
+    """Such as "the source's table was altered". It quotes no row."""
+    mark: str
+    """Tells this doubt from the earlier ones with the same reason, as a time or a position does."""
+
+
 class TableSummary(Struct, frozen=True):
     """What a task's status has room for."""
 
@@ -46,6 +55,24 @@ class ShowsTables(Protocol):
     @property
     def table_states(self) -> Mapping[str, TableState]:
         """By the table's name. The worker reads it from its own thread, so replace it and never change it."""
+        ...
+
+
+@runtime_checkable
+class RaisesDoubts(Protocol):
+    @property
+    def doubts(self) -> Mapping[str, Doubt]:
+        """Each table's latest, by its name in `table_states`. Replace it and never change it.
+
+        A doubt is never taken back. Store it with the write that removes its evidence, and show it again after a start.
+        """
+        ...
+
+
+@runtime_checkable
+class KeepsRows(Protocol):
+    def keeps_rows(self, table: str) -> bool:
+        """Whether the sink's table has rows on purpose that its source lacks. The worker calls it in its own thread."""
         ...
 
 
