@@ -37,6 +37,7 @@ from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.pipeline import Conversion, Encoded, Failure, Stage, runs_of
 from barnabas.connect.runtime.positions import offsets_of, polled_records
 from barnabas.connect.runtime.signals import SignalReader
+from barnabas.connect.transforms.fields import Unmasked
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
 from barnabas.service.topics import create_if_missing
@@ -253,7 +254,8 @@ class SourceLoop:
         attempt = self._attempt
         if attempt.plan.tolerant or (leave_out := getattr(attempt.plugin, "leave_out", None)) is None:
             return False
-        if (others := await attempt.call(leave_out, failure.record, failure.stage.name)) is None:
+        why = str(failure.error) if isinstance(failure.error, Unmasked) else ""
+        if (others := await attempt.call(leave_out, failure.record, failure.stage.name, why)) is None:
             return False
         attempt.statistics.record_errors += 1
         attempt.warn("a table waits, and the others go on", failure.error, topic=failure.record.topic)

@@ -6,14 +6,13 @@ from collections import Counter
 from collections.abc import Iterator
 from datetime import date, datetime, time
 from decimal import Decimal
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from barnabas.connect.api import SettingError, Settings, setting
 from barnabas.connect.data import DataError, Record, Schema, SinkRecord
 from barnabas.connect.data.logical import EPOCH, timestamp_from_millis
 from barnabas.connect.data.text import parse_number
 from barnabas.connect.transforms.reshape import DefaultsSettings, Reshape, fields_of, schemas_of, with_fields
-from barnabas.runtime.logging import get_logger
 
 
 class InsertFieldSettings(DefaultsSettings):
@@ -113,9 +112,18 @@ def _each_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 class MaskFieldSettings(DefaultsSettings):
     fields: list[str] = setting("The fields to mask.")
     replacement: str | None = setting("The value for masked strings and numbers. By default empty or 0.", default=None)
+    missing_fields: Literal["fail", "ignore"] = setting(
+        "What becomes of a record that has one of the fields only deeper down, or whose schema lacks it.",
+        default="fail",
+    )
 
 
-_log: Final = get_logger(__name__)
+class Unmasked(DataError):
+    """Its text quotes no record."""
+
+
+_OF_CONNECTORS: Final = "io.debezium.connector."
+"""Begins the schema names of heartbeats and other records that have no row."""
 _BLANKS: Final[dict[type, object]] = {datetime: EPOCH, date: EPOCH.date(), time: EPOCH.time()}
 
 
@@ -125,7 +133,6 @@ class MaskField(Reshape[MaskFieldSettings]):
     may_mask = True
 
     skips_null = False
-    _has_checked = False
 
     @property
     def masked_fields(self) -> list[str]:
@@ -133,6 +140,8 @@ class MaskField(Reshape[MaskFieldSettings]):
 
     def new_schema(self, schema: Schema) -> Schema:
         """A default is the value of many rows."""
+        if not (schema.name or "").startswith(_OF_CONNECTORS):
+            self._refuse(set(self.settings.fields).difference(schemas_of(schema)))
         masked = {
             name: field.replace(default=None if field.type == "struct" else self._masked(name, field.default))
             for name, field in schema.fields.items()
@@ -142,10 +151,8 @@ class MaskField(Reshape[MaskFieldSettings]):
 
     def new_value(self, value: Any, schema: Schema | None, record: Record) -> Any:
         fields = fields_of(value, schema, with_defaults=self.settings.replace_null_with_default)
-        if not self._has_checked:
-            self._has_checked = True
-            if idle := sorted(set(self.settings.fields).difference(fields if schema is None else schemas_of(schema))):
-                _log.warning("MaskField finds no such fields at the top of its first record", fields=idle)
+        if schema is None and (missing := {name for name in self.settings.fields if name not in fields}):
+            self._refuse(missing.intersection(_names_in(fields)))  # without a schema, a field may simply be absent
         for name in self.settings.fields:
             if schema is None:
                 fields[name] = self._masked(name, fields.get(name))
@@ -154,6 +161,13 @@ class MaskField(Reshape[MaskFieldSettings]):
                     raise DataError(f"the field {name} is a struct, which cannot be masked")
                 fields[name] = self._masked(name, fields.get(name))
         return fields
+
+    def _refuse(self, missing: set[str]) -> None:
+        if missing and self.settings.missing_fields == "fail":
+            raise Unmasked(
+                f"MaskField finds no field {min(missing)} at the top of the record, so its values could pass unmasked. "
+                "Correct the name, or unwrap the record first. If it may pass, give the transform missing.fields=ignore"
+            )
 
     def _masked(self, name: str, value: Any) -> Any:
         kind, replacement = type(value), self.settings.replacement
@@ -168,6 +182,17 @@ class MaskField(Reshape[MaskFieldSettings]):
         ):
             raise DataError(f"the field {name} is a {kind.__name__}, so the replacement does not fit it")
         return kind(number)
+
+
+def _names_in(value: Any) -> Iterator[str]:
+    """At any depth."""
+    left = [value]
+    while left:
+        if isinstance(each := left.pop(), dict):
+            yield from each
+            left += each.values()
+        elif isinstance(each, list):
+            left += each
 
 
 class FlattenSettings(DefaultsSettings):

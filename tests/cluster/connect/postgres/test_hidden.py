@@ -286,3 +286,25 @@ def test_hiding_a_suspect_under_its_first_name_is_not_enough(postgres):
     with Watcher(postgres, REPAIRS | {STARS: "public.(t|u).secret"}, offsets=first.offsets) as watcher:
         assert "public.u.other may have" in settle(watcher)["u"].reason
     assert "clear" not in repr(first.records + watcher.records)
+
+
+@pytest.mark.parametrize("is_there_at_first", [True, False])
+@pytest.mark.parametrize(
+    "columns",
+    [
+        "secret text PRIMARY KEY",
+        "secret text, id serial PRIMARY KEY, v text GENERATED ALWAYS AS (lower(secret)) STORED",
+    ],
+)
+def test_a_table_that_would_show_a_hidden_column_waits_for_approval(postgres, columns, is_there_at_first):
+    create = f"CREATE TABLE t ({columns}); INSERT INTO t VALUES ('clear')"
+    postgres.sql(create if is_there_at_first else "SELECT")
+    with Watcher(postgres, REPAIRS | MASK) as watcher:
+        look(watcher)
+        postgres.sql("INSERT INTO t VALUES ('clearer')" if is_there_at_first else create)
+        state = settle(watcher)["t"]
+    assert (state.state, watcher.records) == ("waiting", [])
+    approval = dict([state.command.split()[-1].split("=")])
+    with Watcher(postgres, REPAIRS | MASK | approval, offsets=watcher.offsets) as approved:
+        assert settle(approved) == {}
+    assert "'clear'" in repr([(each.key, each.value) for each in approved.records])

@@ -133,3 +133,13 @@ def test_no_snapshot_begins_while_rds_keeps_no_binlogs(shop):
             follows(watcher, [])
     finally:
         shop.sql("DROP TABLE mysql.rds_configuration")
+
+
+def test_a_generated_column_does_not_reveal_a_hidden_one(db):
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, Secret text, v text AS (lower(secret)) STORED)")
+    db.sql("INSERT INTO t (id, secret) VALUES (1, 'clear')")
+    with Watcher(db, REPAIRS | {"column.exclude.list": ".*secret"}) as watcher:
+        look(watcher)
+        db.sql("INSERT INTO t (id, secret) VALUES (2, 'clear')")
+        assert settle(watcher)["t"].command.endswith(f"column.reviewed.list={db.name}.t.v")
+    assert "clear" not in repr([each.value for each in watcher.records])

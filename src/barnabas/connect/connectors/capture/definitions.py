@@ -41,6 +41,8 @@ class Definition(Struct, frozen=True):
     """The columns of the primary key, or else those of a unique index."""
     has_deferrable_key: bool = False
     generated: tuple[str, ...] = ()
+    inputs: tuple[tuple[str, str], ...] = ()
+    """Each generated column with each column of which it is made."""
     present: tuple[str, ...] = ()
     """All columns that the table has now."""
     dropped: tuple[str, ...] = ()

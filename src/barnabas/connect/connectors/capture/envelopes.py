@@ -15,7 +15,7 @@ from barnabas.connect.connectors.capture.definitions import Definition
 from barnabas.connect.connectors.capture.dialect import Dialect
 from barnabas.connect.connectors.capture.hidden.records import Records
 from barnabas.connect.connectors.capture.hidden.shapes import Shapes
-from barnabas.connect.connectors.capture.hidden.suspects import Suspected, Suspects
+from barnabas.connect.connectors.capture.hidden.suspects import Exposed, Suspected, Suspects
 from barnabas.connect.connectors.capture.history import ColumnHistory, Truncations
 from barnabas.connect.connectors.capture.repair.causes import causes
 from barnabas.connect.connectors.capture.repair.ledger import Ledger
@@ -125,6 +125,7 @@ class Envelopes(Events[S_co]):
         self.suspects.check(name)
         old = self.history.names(name)
         key = settings.key_of(name, [it.name for it in definition.columns], definition.key)
+        self.suspects.check_definition(definition, key)
         definition = self.history.recalled(definition, key, settings.is_hidden, shared_value)
         if old and (new := self.history.names(name)):
             for cause in causes(definition, old, new, lambda column: settings.includes("column", f"{name}.{column}")):
@@ -142,8 +143,8 @@ class Envelopes(Events[S_co]):
             try:
                 with self.hidden.trial():
                     define()
-            except Suspected:
-                if is_affected:  # else its first row is checked soon enough
+            except Suspected as error:
+                if is_affected or isinstance(error, Exposed):  # else its first row is checked soon enough
                     raise
 
         self.ledger.admitted(table, on_trial)

@@ -159,7 +159,7 @@ class CaptureSettings(ChangeSettings):
         "v2.ALGORITHM.with.salt.SALT: the columns to hash.", default={}, group=SELECTION
     )
     column_reviewed_list: list[str] = setting(
-        "Patterns of schema.table.column that may be seen, although they look like a hidden column under another name.",
+        "Patterns of schema.table.column that may be seen, although they can reveal a hidden column.",
         default=[],
         group=SELECTION,
     )

@@ -47,10 +47,6 @@ class Table:
         """The positions of the columns that have no field, and travel in the headers alone."""
         key = settings.key_of(str(definition), names, definition.key)
         self._key: Final = self._fields(key, is_key=True)
-        for column in (f"{definition}.{name}" for name in key):
-            if settings.is_hidden(column) and not settings.is_reviewed(column):
-                advice = "choose another key with message.key.columns, or add the column to column.reviewed.list"
-                _log.warning("a hidden column is sent as it is in the records' keys", column=column, advice=advice)
         self._value: Final = self._fields(included, is_key=False)
         self.old_rows_have_key: Final = all(field.in_identity for field in self._key)
         self.has_own_key: Final = bool(definition.key) and set(key) == set(definition.key)

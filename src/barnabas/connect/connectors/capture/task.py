@@ -89,9 +89,9 @@ class ChangeSource(SignalledSource[C]):
         for name, topic in topics.items():
             self._shared.ledger.route(name[len(self.settings.topic_prefix) + 1 :], topic)
 
-    def leave_out(self, record: SourceRecord, stage: str) -> Offsets | None:
+    def leave_out(self, record: SourceRecord, stage: str, why: str = "") -> Offsets | None:
         """The worker cannot convert this event. If its table waits alone, returns the offsets that say so."""
-        why = (
+        why = why or (
             f"its events fail at the stage {stage}, as when the schema registry finds its new schema incompatible. "
             "The worker's log says why. Mend that first"
         )

@@ -11,13 +11,13 @@ from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.mysql.columns import INTEGERS, Decode, Layout, Stored
 from barnabas.connect.connectors.mysql.connection import Connection, literal, quoted
 from barnabas.connect.connectors.mysql.settings import SYSTEM_DATABASES
-from barnabas.connect.connectors.mysql.statements import STRING, Name, unquoted
+from barnabas.connect.connectors.mysql.statements import STRING, Name, names_in, unquoted
 from barnabas.runtime.logging import get_logger
 
 _COLUMNS: Final = """
     SELECT column_name, data_type, column_type, is_nullable, coalesce(collation_name, 'binary'),
         coalesce(character_maximum_length, numeric_precision, 0), coalesce(datetime_precision, numeric_scale, 0),
-        concat('=', column_default), extra, column_key
+        concat('=', column_default), extra, generation_expression, column_key
     FROM information_schema.columns WHERE {} ORDER BY ordinal_position
 """
 _COLLATION: Final = """
@@ -91,7 +91,7 @@ class Catalog:
         return self.connection.query(f"SHOW CREATE TABLE {quoted(*table)}")[0][1]
 
     def _column(self, row: list[str]) -> Stored:
-        name, kind, declared, nullable, collation, length, scale, default, extra, _ = row
+        name, kind, declared, nullable, collation, length, scale, default, extra, expression, _ = row
         kind = "geometry" if _SHAPES.fullmatch(kind) else kind[-4:] if kind.endswith(("text", "blob")) else kind
         return Stored(
             name,
@@ -104,6 +104,7 @@ class Catalog:
             labels=tuple(map(unquoted, re.findall(STRING, declared))),
             default=self._default(default[1:], extra) if default else None,
             is_generated=bool(re.search("(VIRTUAL|STORED) GENERATED", extra)),
+            inputs=names_in(expression),
         )
 
     def _default(self, text: str, extra: str) -> str | None:

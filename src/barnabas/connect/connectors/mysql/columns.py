@@ -35,6 +35,8 @@ class Stored(Struct, frozen=True):
     default: str | None = None
     """An apostrophe and then a constant, or else an expression."""
     is_generated: bool = False
+    inputs: tuple[str, ...] = ()
+    """The names in a generated column's expression, in lower case."""
 
     @property
     def charset(self) -> str:

@@ -65,6 +65,11 @@ def unquoted(string: str) -> str:
     return re.sub(r"\\(.)|''", lambda found: _ESCAPES.get(found[1], found[1] or "'"), string[1:-1])
 
 
+def names_in(expression: str) -> tuple[str, ...]:
+    """In lower case. The catalog writes each column of an expression in backticks."""
+    return tuple(name.replace("``", "`").lower() for name in re.findall(r"`((?:[^`]|``)+)`", expression))
+
+
 class _Words:
     def __init__(self, tokens: list[str], database: str = "", *, folds_case: bool = False) -> None:
         self._left: Final = tokens[::-1]

@@ -148,6 +148,13 @@ class Tables:
             tuple(map(column, columns)),
             layout.key,
             generated=generated,
+            inputs=tuple(
+                (made.name, of.name)
+                for made in columns
+                if made.inputs
+                for of in columns
+                if of.name.lower() in made.inputs
+            ),
             present=layout.present,
             file=history.filled,
         )
@@ -172,7 +179,7 @@ class Tables:
             elif kind == "varbinary" and (now.type if now else known.get(each.name)) == "vector":
                 kind = "vector" if self.catalog.connection.is_mariadb else kind
             extras = {"default": now.default, "is_generated": now.is_generated} if now and now.type == kind else {}
-            columns.append(replace(each, type=kind, **extras))
+            columns.append(replace(each, type=kind, inputs=now.inputs if now else (), **extras))
         return replace(logged, columns=tuple(columns), present=tuple(present))
 
     def _partition(self, table: Name) -> Json:

@@ -57,6 +57,12 @@ _GENERATED_KEY: Final = """
     SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY(indkey)
     WHERE indrelid = %s::oid AND (indisprimary OR indisreplident) AND attgenerated <> ''
 """
+_INPUTS: Final = """
+    SELECT DISTINCT made.attname, input.attname
+    FROM pg_attrdef JOIN pg_attribute made ON made.attrelid = adrelid AND made.attnum = adnum AND attgenerated <> '',
+        regexp_matches(adbin::text, ':varattno ([0-9]+)', 'g') AS found, pg_attribute input
+    WHERE adrelid = %s::oid AND input.attrelid = adrelid AND input.attnum = found[1]::int ORDER BY 1, 2
+"""
 _DEFERRABLE_KEY: Final = """
     SELECT FROM pg_index WHERE indrelid = %s::oid AND NOT indimmediate AND EXISTS (
         SELECT FROM pg_attribute WHERE attrelid = indrelid AND attnum = indkey[0] AND attname::text = ANY(%s)
@@ -201,6 +207,7 @@ class Catalog:
         }
         numbers = {name: number for name, *_, number, _, _ in described}
         stamps = {(name, self._type(oid, size)): stamp for name, oid, size, _, _, stamp, *_ in described}
+        generated = tuple(name for name, *_, is_generated in described if is_generated)
         return Definition(
             table.schema,
             table.name,
@@ -215,7 +222,8 @@ class Catalog:
             ),
             key,
             has_deferrable_key=bool(key and self._query(_DEFERRABLE_KEY, table.oid, list(key))),
-            generated=tuple(name for name, *_, is_generated in described if is_generated),
+            generated=generated,
+            inputs=tuple(self._query(_INPUTS, table.oid)) if generated else (),
             present=tuple(name for name, *_ in described),
             file=self._query(_FILE, table.oid, table.oid)[0][0],
             oid=table.oid,

@@ -19,13 +19,6 @@ _UNLOGGED: Final = """
     SELECT nspname, relname FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
     WHERE relkind = 'r' AND relpersistence = 'u'
 """
-_DERIVED: Final = """
-    SELECT DISTINCT nspname, relname, made.attname, input.attname
-    FROM pg_attrdef JOIN pg_attribute made ON made.attrelid = adrelid AND made.attnum = adnum AND attgenerated <> ''
-        JOIN pg_class c ON c.oid = adrelid JOIN pg_namespace n ON n.oid = relnamespace,
-        regexp_matches(adbin::text, ':varattno ([0-9]+)', 'g') AS found, pg_attribute input
-    WHERE input.attrelid = adrelid AND input.attnum = found[1]::int
-"""
 _OPERATIONS: Final = {"c": "insert", "u": "update", "d": "delete", "t": "truncate"}
 _PUBLISHES: Final = "SELECT pubinsert, pubupdate, pubdelete, pubtruncate FROM pg_publication WHERE pubname = %s"
 
@@ -35,24 +28,11 @@ _log: Final = get_logger(__name__)
 def warn_of_settings(connection: Connection, settings: PostgresSettings) -> None:
     if unlogged := [".".join(each) for each in connection.query(_UNLOGGED) if settings.includes_table(*each)]:
         _log.warning("unlogged tables are left out; ALTER TABLE ... SET LOGGED lets them in", tables=unlogged)
-    if settings.hides_columns and (revealing := revealing_columns(connection, settings)):
-        _log.warning(
-            "generated columns can reveal hidden ones. Snapshots have their values, and changes lack them",
-            columns=sorted(revealing),
-            advice="hide them too, or add them to column.reviewed.list",
-        )
     if settings.time_precision_mode == "connect":
         tables = {it.oid: str(it) for it in Catalog(connection).tables() if settings.includes_table(it.schema, it.name)}
         fine = (f"{tables[oid]}.{name}" for oid, name in connection.query(_FINE_TIMES) if oid in tables)
         if columns := [each for each in fine if settings.includes("column", each)]:
             _log.warning("time.precision.mode=connect cuts these to milliseconds; adaptive does not", columns=columns)
-
-
-def revealing_columns(connection: Connection, settings: PostgresSettings) -> set[str]:
-    """The generated columns that are not hidden, although one of their inputs is."""
-    found = [it for it in connection.query(_DERIVED) if settings.includes_table(*it[:2])]
-    columns = (".".join(it[:3]) for it in found if settings.is_hidden(".".join((*it[:2], it[3]))))
-    return {name for name in columns if not (settings.is_hidden(name) or settings.is_reviewed(name))}
 
 
 def unpublished_operations(connection: Connection, settings: PostgresSettings) -> list[str]:

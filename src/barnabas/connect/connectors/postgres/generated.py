@@ -19,7 +19,6 @@ from psycopg import errors, sql
 from barnabas.connect.connectors.capture.definitions import Definition, Toast
 from barnabas.connect.connectors.capture.repair.causes import Cause, Need
 from barnabas.connect.connectors.postgres.catalog import FIRST_USER_OID, Catalog
-from barnabas.connect.connectors.postgres.cautions import revealing_columns
 from barnabas.connect.connectors.postgres.connection import Connection, listed
 from barnabas.connect.connectors.postgres.events.changes import Reselect, Unreadable, completed
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
@@ -107,9 +106,6 @@ class GeneratedColumns:
         """With the columns that a snapshot has. From now on, `fill` adds them to the relation's rows."""
         sent = {each.name: each.type for each in relation.attributes}
         lacking = set(definition.generated) - sent.keys()
-        if lacking and self._settings.hides_columns:
-            revealing = revealing_columns(self._connection, self._settings)
-            lacking = {name for name in lacking if f"{definition}.{name}" not in revealing}
         if not lacking:
             return definition
         published = [it for it in self._catalog.published(self._settings.publication_name) if it.oid == relation.oid]

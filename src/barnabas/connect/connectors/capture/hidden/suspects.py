@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from barnabas.connect.api import FatalError
+from barnabas.connect.connectors.capture.definitions import Definition
 from barnabas.connect.connectors.capture.hidden.records import Records, Suspect
 from barnabas.connect.connectors.capture.settings import CaptureSettings
 
@@ -23,6 +24,10 @@ class Suspected(FatalError):
         super().__init__(text)
         self.setting: Final = setting
         """The NAME=VALUE that lets the table go on. Empty if no one value does."""
+
+
+class Exposed(Suspected):
+    """The table's definition alone shows that its events would reveal a hidden column."""
 
 
 class Suspects:
@@ -57,15 +62,34 @@ class Suspects:
         alike = [each for each in suspects if (each.advice == RENAMED) == (first.advice == RENAMED)]
         names = list(dict.fromkeys(f"{table}.{each.column}" for each in alike))
         text = f"{' or '.join(names)} may have the values of {first.advice.format(first.hidden)}. "
-        patterns = [re.sub(r"[^\w.]", ".", name) for name in names]  # a list's items cannot have commas
         if first.advice != RENAMED:
             text += "If a column may be seen, as when the hidden one was dropped, add its name to column.reviewed.list"
-            raise Suspected(text, f"column.reviewed.list={','.join((*settings.column_reviewed_list, *patterns))}")
+            raise Suspected(text, self._approval(names))
         text += "To reveal the values, stop hiding the old name"
         if settings.column_include_list:
             raise Suspected(f"{text}: add it to column.include.list", "")
         name, given = settings.setting_that_hides(first.hidden)
-        raise Suspected(text, f"{name}={','.join((*given, *patterns))}")
+        raise Suspected(text, f"{name}={','.join((*given, *_patterns(names)))}")
+
+    def check_definition(self, table: Definition, key: Iterable[str]) -> None:
+        """Raises Exposed."""
+        settings = self._settings
+        if not settings.hides_columns:
+            return
+        sent = {each.name for each in table.columns if not settings.is_hidden(f"{table}.{each.name}")}
+        ways = {
+            f"{table}.{made}": f"is computed from the hidden column {table}.{of}; hide it too"
+            for made, of in table.inputs
+            if made in sent and settings.is_hidden(f"{table}.{of}")
+        }
+        in_key = "is hidden, but the records' keys would show it; choose another key with message.key.columns"
+        ways |= {f"{table}.{name}": in_key for name in key if name not in sent}
+        if names := [name for name in ways if not settings.is_reviewed(name)]:
+            text = ". ".join(f"{name} {ways[name]}" for name in names)
+            raise Exposed(f"{text}. If it may be seen, add its name to column.reviewed.list", self._approval(names))
+
+    def _approval(self, columns: Iterable[str]) -> str:
+        return f"column.reviewed.list={','.join((*self._settings.column_reviewed_list, *_patterns(columns)))}"
 
     def _is_open(self, column: str, suspect: Suspect) -> bool:
         is_approved = suspect.advice != RENAMED and self._settings.is_reviewed(column)
@@ -75,3 +99,7 @@ class Suspects:
         kept = tuple(each for each in dict.fromkeys(suspects) if self._is_open(f"{table}.{each.column}", each))
         if kept != self._records.of(table).suspects:
             self._records.change(table, suspects=kept)
+
+
+def _patterns(columns: Iterable[str]) -> list[str]:
+    return [re.sub(r"[^\w.]", ".", name) for name in columns]  # a list's items cannot have commas
