@@ -94,7 +94,7 @@ def test_a_failed_task_and_a_failed_query(bootstrap, urls, folder):
     eventually(lambda: errors(doctor(bootstrap, **urls)).keys() == {"connector-failed", "query-failed"}, pause=0.5)
     found = errors(doctor(bootstrap, **urls))
     assert re.match("task 0 failed: .*JSON", found["connector-failed"]["problem"])
-    assert "EXPLAIN CSAS_ORDERS_COPY" in found["query-failed"]["advice"]
+    assert "WITH (SKIP_RECORD='orders:0:0');" in found["query-failed"]["advice"]
 
 
 def test_a_query_whose_rows_find_no_partner(bootstrap, urls):

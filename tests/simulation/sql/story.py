@@ -45,29 +45,29 @@ class Shop:
         self._producer = producer
         self._topics = count()
 
-    async def order(self):
-        number, product = len(self.orders) + 1, self.rng.choice(_PRODUCTS)
+    async def order(self, product=None):
+        number, product = len(self.orders) + 1, product or self.rng.choice(_PRODUCTS)
         await self._producer.send("orders", b'{"n": %d}' % number, key=product.encode())
         self.orders[number] = product
 
-    async def spoil(self):
+    async def spoil(self, product):
         value = b'{"n": %d.5}' % len(self.spoilt)
-        sent = await self._producer.send("orders", value, key=self.rng.choice(_PRODUCTS).encode())
+        sent = await self._producer.send("orders", value, key=product.encode())
         self.spoilt.append((sent.partition, sent.offset, value))
 
-    async def mend(self, host):
+    async def mend(self, host, ways=("skip", "skip", "deadLetters")):
         """Returns whether a query has stopped there."""
         listed = await host.ask(lambda sql: sql.run("SHOW QUERIES;")) or {"queries": []}
         stops = [query["stop"] for query in listed["queries"] if "stop" in query]
         for stop in stops:
             assert stop["value"].endswith(".5}"), f"a good record has stopped a query: {stop}"
-            await self.execute(self.rng.choice(self.hosts), stop[self.rng.choice(["skip", "skip", "deadLetters"])])
+            await self.execute(self.rng.choice(self.hosts), stop[self.rng.choice(ways)])
         return bool(stops)
 
     async def keep_spoiling(self):
         while not self.is_closed:
             await trio.sleep(self.rng.uniform(2, 8))
-            await self.spoil()
+            await self.spoil(self.rng.choice(_PRODUCTS))
 
     async def keep_mending(self):
         while not self.is_closed:
@@ -295,16 +295,17 @@ async def _all_die_during_a_drop(cluster, client):
 
 async def _stops_and_goes_on(cluster, client):
     async with _shop(cluster, client, 2) as shop:
-        for _ in range(4):
+        for product in _PRODUCTS[:4]:
             for work in (shop.order, shop.spoil, shop.order):
-                await work()
+                await work(product)
         await trio.sleep(10 * faults.SESSION)
         runs = [run for host in shop.hosts for run in host.engine.context.supervisor.runs.values()]
         assert not any(run.restarts for run in runs), "a stopped query starts again unasked"
+        await shop.mend(shop.hosts[0], ["skip"])
         await shop.settle()
         for host in shop.hosts:
             host.kill()
-        await shop.spoil()
+        await shop.spoil(_PRODUCTS[0])
         await shop.order()
         await shop.settle()
 

@@ -21,6 +21,7 @@ from tests.simulation.streams.script import story
 from tests.support.sql.engines import ORDERS, TOTALS, take, until
 
 KEYS = [f"k{number}" for number in range(12)]
+KSQLDB = "SET 'barnabas.sql.dialect'='ksqldb';"
 
 
 def on_server(test, settings=()):
@@ -62,7 +63,7 @@ async def test_inserted_rows_follow_the_partitioner_of_their_topic_or_else_of_it
 @on_server
 async def test_an_unknown_partitioner_is_described_and_refuses_inserts(sql):
     await fill(sql, lambda *_: 0)
-    await sql.run(TOTALS)
+    await sql.run(KSQLDB + TOTALS)
 
     async def warns():
         return "No one known partitioner" in str(list(blocks_of(await sql.run("DESCRIBE totals EXTENDED;"))))
@@ -117,7 +118,8 @@ async def test_a_query_names_the_limits_of_its_aggregates(sql):
     calls = "COLLECT_LIST(qty) a, ARRAY_LENGTH(COLLECT_SET(qty)) b, HISTOGRAM('x') c, ATTR(qty) d"
     select = f"SELECT product, {calls} FROM orders GROUP BY product EMIT CHANGES;"
     with mock.patch.object(LIMITS, "collect_set", 7):
-        created = await sql.run(f"CREATE TABLE t AS {select}")
+        assert not (await sql.run(f"CREATE TABLE exact AS {select}"))["warnings"]
+        created = await sql.run(f"{KSQLDB} CREATE TABLE t AS {select}")
         async with sql.query(select) as rows:
             for text in rows.caution, str(created["warnings"]):
                 found = dict(re.findall(r"(\w+) keeps at most (\S+)", text))
@@ -135,7 +137,7 @@ async def test_a_full_collection_is_reported_and_the_other_columns_go_on(sql):
         return told in str(await sql.rows("SELECT message FROM ksql_processing_log;"))
 
     with mock.patch.object(LIMITS, "collect_list", 2):
-        await sql.run(f"CREATE TABLE t AS {select};")
+        await sql.run(f"{KSQLDB} CREATE TABLE t AS {select};")
         for qty in 1, 2, 3:
             await sql.run(f"INSERT INTO orders (product, qty) VALUES ('tea', {qty});")
         await sql.until_rows("SELECT * FROM t;", [("tea", [1, 2], 3)])

@@ -325,11 +325,12 @@ def test_sql_names_a_column_whose_microseconds_it_cuts_once(url, logs):
 
 
 @pytest.mark.parametrize("language", CONVERTERS)
-def test_sql_names_a_column_whose_fraction_it_cuts(url, logs, language):
+def test_sql_names_a_column_that_cannot_hold_a_fraction(url, language):
     all, schema = Parties(url, language), Schema.struct(dict.fromkeys("ab", Schema("float64")))
     _, read = all.sql([Field(name, types.INTEGER) for name in "AB"])
-    assert read(all.converter().encode(all.name, schema, {"a": 7.0, "b": 7.9})) == (7, 7)
-    assert [each["field"] for each in logs if "field" in each] == ["B"]
+    assert read(all.converter().encode(all.name, schema, {"a": 7.0, "b": 8.0})) == (7, 8)
+    with pytest.raises(ValueError, match=r"7\.9 has a fraction.* declare B "):
+        read(all.converter().encode(all.name, schema, {"a": 7.0, "b": 7.9}))
 
 
 @pytest.mark.parametrize("party", [Parties.client, Parties.streams])

@@ -34,7 +34,7 @@ def codecs_of(
 ) -> tuple[Serde[Any], Codec]:
     """The key's and the value's serde. Keys are tuples, inside `Windowed` if the source has windows."""
     make = partial(codec, topic=source.topic, registry=registry, units=source.units, dialect=dialect)
-    key: Serde[Any] = make(source.key_format, source.key_columns, is_key=True)
+    key = make(source.key_format, source.key_columns, is_key=True)
     if dialect.has_standard_keys:
         key = with_null_key(key, source.key_format, is_required=source.kind == "TABLE" or source.window is not None)
     value = make(

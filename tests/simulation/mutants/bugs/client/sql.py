@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from functools import partial
 from typing import Final
+from unittest import mock
 
 from barnabas.service.topic_log import TopicLog
+from barnabas.sql.dialect import DIALECTS, KSQLDB, STANDARD
 from barnabas.sql.engine import stops
 from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.commands.records import Remedy
@@ -71,9 +73,10 @@ def _never_takes_out(original, step, key, row, change, counts):
     return original(step, key, row, change, counts if change > 0 else {})
 
 
-def _in_a_replay(name, patch, *steps):
+def _in_a_replay(name, patch, *steps, dialect=STANDARD):
     def alone(seed):
-        run_case(Case("sql", steps, seed, rows=60, is_nested=True))
+        with mock.patch.dict(DIALECTS, standard=dialect):
+            run_case(Case("sql", steps, seed, rows=60, is_nested=True))
 
     return Mutant(f"sql: {name}", (patch,), 1, promise="rows are right", alone=alone)
 
@@ -97,7 +100,8 @@ MUTANTS: Final = (
         "sql: a query begins at the end that its task finds, not that of its statement",
         (wrapped(Supervisor, "_first_offsets", _forgets_the_starts), Patch(Roster, "_begin_of", lambda *_: "latest")),
         1,
-        promise="orders with the total",
+        promise="has the totals",
+        alone=story.a_standby_answers_for_a_dead_owner,
     ),
     _bug(
         "sql: a server that has missed a DROP begins the query again",
@@ -148,6 +152,7 @@ MUTANTS: Final = (
         Read(Topic("stream", 3)),
         Rekey("a", 3),
         Summarise("k", ("COUNT(*)",)),
+        dialect=KSQLDB,  # in the standard dialect, every grouping of a stream repartitions
     ),
     _in_a_replay(
         "COUNT(DISTINCT) keeps the value of a row that has left its table",
