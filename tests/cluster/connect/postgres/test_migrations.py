@@ -5,7 +5,7 @@ import pytest
 from barnabas.connect.api import FatalError, Offsets
 from barnabas.connect.changes.headers import COPY
 from barnabas.connect.connectors.postgres import chunks
-from tests.support.connect.debezium.in_a_driver import PARTITION, Watcher
+from tests.support.connect.debezium.in_a_driver import PARTITION, Watcher, reset
 from tests.support.connect.debezium.signals import ask, finish
 from tests.support.connect.migrations.examples import HARMLESS_IN_POSTGRES, POSTGRES, TABLE
 from tests.support.connect.migrations.watching import (
@@ -266,3 +266,35 @@ def test_a_second_gap_before_the_stream_has_caught_up_stops_the_task(shop):
         lose_the_slot()
         with pytest.raises(FatalError, match="max_slot_wal_keep_size"):
             watcher.poll_until(lambda: False)
+
+
+def test_values_without_a_schema_of_their_own_come_as_text(postgres):
+    postgres.sql("CREATE EXTENSION cube; CREATE TYPE pair AS (a int, b text)")
+    postgres.sql("CREATE TABLE t (id int PRIMARY KEY, spot cube NOT NULL, two pair, many pair[], grid int[][])")
+    row = {"id": 1, "spot": "(1, 2)", "two": "(1,a)", "many": '{"(2,b)"}', "grid": "{{1,2},{3,4}}"}
+    postgres.sql("INSERT INTO t VALUES " + repr(tuple(row.values())))
+    with Watcher(postgres, REPAIRS) as watcher:
+        watcher.drain()
+        postgres.sql("UPDATE t SET id = id")
+        watcher.drain()
+    assert [each.value["after"] for each in watcher.records] == [row, row]
+
+
+def test_tables_whose_names_give_one_topic_get_one_each_for_good(postgres):
+    def topics(watcher):
+        return {(each.value["source"]["table"], each.topic) for each in watcher.records}
+
+    postgres.sql('CREATE TABLE "订单" (id int PRIMARY KEY); INSERT INTO "订单" VALUES (1)')
+    with Watcher(postgres, REPAIRS) as first:
+        first.drain()
+    postgres.sql(
+        'CREATE TABLE "用户" (id int PRIMARY KEY); INSERT INTO "用户" VALUES (1); INSERT INTO "订单" VALUES (2)'
+    )
+    with Watcher(postgres, REPAIRS, offsets=first.offsets) as second:
+        second.drain()
+    assert topics(first) == {("订单", "shop.public.__")}
+    assert topics(first) < topics(second)
+    assert len({topic for _, topic in topics(second)}) == 2
+    with Watcher(postgres, REPAIRS, offsets=reset(second.offsets)) as anew:
+        anew.drain()
+    assert topics(anew) == topics(second)

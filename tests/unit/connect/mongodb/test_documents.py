@@ -34,7 +34,7 @@ def settings(**more):
 def records(kind, id=OID, mode="change_streams_update_full", **parts):
     events = MongodbEvents(own := settings(capture_mode=mode), "run")
     event = {"operationType": kind, "clusterTime": Timestamp(5, 1), "wallTime": 5001, "documentKey": {"_id": id}}
-    return events.change(Collection.of("shop.users", own, ()), event | parts)
+    return events.change(Collection.of("shop.users", events.topic_of("shop", "users"), own, ()), event | parts)
 
 
 def unwrapped(record, config=None):

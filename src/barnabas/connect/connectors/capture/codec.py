@@ -32,6 +32,8 @@ class ColumnType(Struct, frozen=True):
     labels: tuple[str, ...] = ()
     is_extension: bool = False
     native: str = ""
+    is_nested: bool = False
+    """Whether an array was declared with several dimensions."""
 
     @property
     def label(self) -> str:

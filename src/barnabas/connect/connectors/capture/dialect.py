@@ -32,6 +32,10 @@ class Dialect(ABC):
     def loss_test(self, kind: ColumnType) -> Callable[[Any], bool] | None:
         """Finds the values of which the codec keeps only a part. None if there are none."""
 
+    def is_text(self, kind: ColumnType) -> bool:
+        """Whether its values come as the database prints them, because no schema is known for them."""
+        return False
+
     def unavailable(self, kind: ColumnType, schema: Schema) -> Any:
         """The placeholder for a value that the log lacks, or None."""
         return None

@@ -17,10 +17,11 @@ from barnabas.connect.connectors.capture.hidden.records import Records
 from barnabas.connect.connectors.capture.hidden.shapes import Shapes
 from barnabas.connect.connectors.capture.hidden.suspects import Exposed, Suspected, Suspects
 from barnabas.connect.connectors.capture.history import ColumnHistory, Truncations
-from barnabas.connect.connectors.capture.repair.causes import causes
+from barnabas.connect.connectors.capture.repair.causes import SHARED_TOPIC, causes
 from barnabas.connect.connectors.capture.repair.ledger import Ledger
 from barnabas.connect.connectors.capture.settings import CaptureSettings, ChangeSettings
 from barnabas.connect.connectors.capture.tables import Table, Texts, Values
+from barnabas.connect.connectors.capture.topics import Topics
 from barnabas.connect.data import Header, Schema, SourceRecord
 
 DEBEZIUM_VERSION: Final = "3.7.1.Final"
@@ -45,6 +46,7 @@ class Events(Generic[C_co]):
         self._headers: Final = tuple(headers) if settings.extended_headers_enabled else ()
         self.history: Final = ColumnHistory(settings.topic_prefix)
         self.ledger: Final = Ledger(settings, self.history)
+        self._topics: Final = Topics(settings, self.history)
         self.truncations: Truncations | None = None
         """None if no event tells of truncations."""
         self._shared: Final[dict[str, tuple[Header | None, Truncations | None, int, tuple[Header, ...]]]] = {}
@@ -53,6 +55,13 @@ class Events(Generic[C_co]):
     def recall(self, offsets: Offsets) -> None:
         """Takes the connector's private offsets."""
         self.history.stored.update(offsets)
+        self._topics.start()
+
+    def topic_of(self, schema: str, name: str) -> str:
+        topic, has_moved = self._topics.assign(schema, name)
+        if has_moved:
+            self.ledger.add_cause(f"{schema}.{name}", SHARED_TOPIC)
+        return topic
 
     def set_clock(self, now: int) -> None:
         """The following records say that they were made at this time."""
@@ -130,7 +139,11 @@ class Envelopes(Events[S_co]):
         if old and (new := self.history.names(name)):
             for cause in causes(definition, old, new, lambda column: settings.includes("column", f"{name}.{column}")):
                 self.ledger.add_cause(name, cause)
-        return Table(definition, settings, self.dialect)
+        return self.unchecked(definition)
+
+    def unchecked(self, definition: Definition) -> Table:
+        """For a table that sends no row with this definition. The history of its columns learns nothing."""
+        return Table(definition, self.topic_of(definition.schema, definition.name), self.settings, self.dialect)
 
     def foresee(self, table: str, define: Callable[[], Table]) -> None:
         """Adopts a definition that only the catalog has shown, perhaps in the middle of a migration.

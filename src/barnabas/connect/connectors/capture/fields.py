@@ -46,7 +46,8 @@ class Field:
         self._is_key: Final = is_key
         self._is_masked: Final = not is_key and settings.is_masked(self._full_name)
         self._loses: Final = None if self._is_masked else dialect.loss_test(column.type)
-        self._column = column
+        # A registry lets a schema gain only an optional field, as when the setting for unknown types changes.
+        self._column = replace(column, is_required=False) if dialect.is_text(column.type) and not is_key else column
         self._drops_misfits = False
         self._compile()
 
@@ -83,7 +84,7 @@ class Field:
             return SourceColumn("text", Form("string"), earlier=self._earlier())
         has_bytes = self._dialect.is_binary(kind)
         encoding = mode if mode != "bytes" and has_bytes else ""
-        is_text = has_bytes and (kind.item or kind).name != "bytea"
+        is_text = self._dialect.is_text(kind) or (has_bytes and (kind.item or kind).name != "bytea")
         return SourceColumn(
             kind.label,
             Form.of(self.schema),

@@ -199,8 +199,10 @@ class CaptureSettings(ChangeSettings):
     binary_handling_mode: Literal["bytes", "base64", "base64-url-safe", "hex"] = setting(
         "The form of binary values.", default="bytes", group=TYPES
     )
-    include_unknown_datatypes: bool = setting(
-        "Whether columns of other types come as the bytes of their text, or are left out.", default=False, group=TYPES
+    include_unknown_datatypes: bool | None = setting(
+        "Columns of other types come as text. With true they come as its bytes, and with false they are left out.",
+        default=None,
+        group=TYPES,
     )
     key_change_handling_mode: Literal["fail", "warn"] | None = setting(
         "What to do if DDL moves a table's keys to other partitions. By default, warn if the connector repairs tables.",

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from barnabas.connect.api import FatalError
 from barnabas.connect.changes.headers import COLUMNS, RowHeader, SourceColumn
-from barnabas.connect.changes.names import field_name, schema_name, topic_name
+from barnabas.connect.changes.names import field_name, schema_name
 from barnabas.connect.connectors.capture.definitions import Column, Definition, Toast
 from barnabas.connect.connectors.capture.dialect import Dialect
 from barnabas.connect.connectors.capture.fields import Field
@@ -34,11 +34,9 @@ class Table:
     envelope_schema: Schema
     columns_header: Header
 
-    def __init__(self, definition: Definition, settings: CaptureSettings, dialect: Dialect) -> None:
+    def __init__(self, definition: Definition, topic: str, settings: CaptureSettings, dialect: Dialect) -> None:
         self.definition: Final = definition
-        self.topic: Final = topic_name(
-            settings.topic_delimiter, settings.topic_prefix, definition.schema, definition.name
-        )
+        self.topic: Final = topic
         self._settings: Final = settings
         self._dialect: Final = dialect
         names = [column.name for column in definition.columns]
@@ -113,7 +111,7 @@ class Table:
                 if fields.setdefault(field.name, field) is not field:
                     raise FatalError(f"two columns of {table} become the field {field.name}; try avro_unicode")
             elif is_key:
-                raise FatalError(f"the key column {table}.{name} has an unknown type; set include.unknown.datatypes")
+                raise FatalError(f"the key column {table}.{name} has an unknown type; remove include.unknown.datatypes")
             elif self._fits_headers(column):
                 self._formless[self._field_name(name)] = indexes[name]
                 _log.warning("a column of an unknown type is only in the headers", column=f"{table}.{name}")

@@ -33,6 +33,7 @@ class Coverage:
         self._settings: Final = events.settings
         self._ledger: Final = events.ledger
         self._history: Final = events.history
+        self._topic_of: Final = events.topic_of
         self._names: set[str] = set()
         """The collections that exist and are captured, as of the start and the DDL that the stream has had since."""
         self.collection: Final = lru_cache(10_000)(self._collection)
@@ -91,7 +92,8 @@ class Coverage:
         if not self._settings.includes_collection(name):
             return None
         inherited = [rule for origin in self._origins(name) for rule in self._hidden(origin)]
-        return Collection.of(name, self._settings, [*inherited, *rules_of(self._settings, name)])
+        topic = self._topic_of(*name.split(".", 1))
+        return Collection.of(name, topic, self._settings, [*inherited, *rules_of(self._settings, name)])
 
     def _hidden(self, name: str) -> list[Rule]:
         return [rule for rule in rules_of(self._settings, name) if rule.name is None]

@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 from bson import Timestamp
 
 from barnabas.connect.changes.headers import ROW, RowHeader
-from barnabas.connect.changes.names import schema_name, topic_name
+from barnabas.connect.changes.names import schema_name
 from barnabas.connect.connectors.capture.codec import named
 from barnabas.connect.connectors.capture.envelopes import Events
 from barnabas.connect.connectors.capture.schemas import (
@@ -69,8 +69,7 @@ class Collection(NamedTuple):
     rules: Sequence[Rule]
 
     @staticmethod
-    def of(name: str, settings: MongodbSettings, rules: Sequence[Rule]) -> Collection:
-        topic = topic_name(settings.topic_delimiter, settings.topic_prefix, *name.split(".", 1))
+    def of(name: str, topic: str, settings: MongodbSettings, rules: Sequence[Rule]) -> Collection:
         prefix = schema_name(topic, settings.schema_name_adjustment_mode)
         key = Schema.struct({"id": STRING}, name=f"{prefix}.Key")
         return Collection(name, topic, key, Schema.struct(_ENVELOPE, name=f"{prefix}.Envelope"), rules)

@@ -86,7 +86,7 @@ class Tables:
             if each.table is not None and (each.layout.database, each.layout.name) == name:
                 return each.table
         layout = self.catalog.layout(name) or Layout(*name, (), ())
-        return Table(self._definition(layout, _ColumnHistory()), self._settings, self._envelopes.dialect)
+        return self._envelopes.unchecked(self._definition(layout, _ColumnHistory()))
 
     def define(self, layout: Layout) -> Table:
         name = layout.database, layout.name

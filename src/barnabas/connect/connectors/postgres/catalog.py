@@ -63,6 +63,7 @@ _INPUTS: Final = """
         regexp_matches(adbin::text, ':varattno ([0-9]+)', 'g') AS found, pg_attribute input
     WHERE adrelid = %s::oid AND input.attrelid = adrelid AND input.attnum = found[1]::int ORDER BY 1, 2
 """
+_NESTED: Final = "SELECT attname FROM pg_attribute WHERE attrelid = %s::oid AND attndims > 1"
 _DEFERRABLE_KEY: Final = """
     SELECT FROM pg_index WHERE indrelid = %s::oid AND NOT indimmediate AND EXISTS (
         SELECT FROM pg_attribute WHERE attrelid = indrelid AND attnum = indkey[0] AND attname::text = ANY(%s)
@@ -208,12 +209,15 @@ class Catalog:
         numbers = {name: number for name, *_, number, _, _ in described}
         stamps = {(name, self._type(oid, size)): stamp for name, oid, size, _, _, stamp, *_ in described}
         generated = tuple(name for name, *_, is_generated in described if is_generated)
+        has_arrays = any(column.type.item for column in columns)
+        nested = {name for (name,) in self._query(_NESTED, table.oid)} if has_arrays else set()
         return Definition(
             table.schema,
             table.name,
             tuple(
                 replace(
                     column,
+                    type=replace(column.type, is_nested=column.name in nested and column.type.item is not None),
                     earlier=earlier.get((column.name, column.type.label)),
                     number=numbers.get(column.name),
                     stamp=stamps.get((column.name, column.type), 0),

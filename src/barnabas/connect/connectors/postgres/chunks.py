@@ -157,7 +157,7 @@ class Chunks:
         if order is not key and any(kind.is_extension for kind in kinds):
             raise Refused("a surrogate key needs a type that is built in")
         if self._planned is None or self._planned.definition != definition or job.cursor is None:
-            self._planned, self._adopted = Table(definition, self._settings, self._envelopes.dialect), None
+            self._planned, self._adopted = self._envelopes.unchecked(definition), None
         condition = where(definition, job, self._settings, lambda name: sql.Identifier(name).as_string())
         return _Ranges(self._connection, self._entry, self._planned, list(order), condition)
 

@@ -159,10 +159,13 @@ def _has_all_of(node: Node) -> bool:
 
 
 class _TypedCodec:
-    def __init__(self, written: WithReferences, node: Node, schema: Schema, style: Style, nulls: _Nulls) -> None:
+    def __init__(
+        self, written: WithReferences, node: Node, schema: Schema, style: Style, nulls: _Nulls, *, drops: bool
+    ) -> None:
         self._schema = schema
         self._undeclared, self._keeps_all = _undeclared_finder(node), _has_all_of(node)
-        self._warn = FieldWarning(_log, "a property is left out; declare it in the JSON Schema")
+        if drops and not self._keeps_all:
+            self._undeclared = None
         self._read = reader(schema, replaces_nulls=style.replaces_nulls)
         self._shape = style.checking_shaper(schema)
         nulls = "omit" if self._keeps_all else nulls
@@ -184,7 +187,7 @@ class _TypedCodec:
         for name in self._undeclared(load(_SHAPE, data)) if self._undeclared else ():
             if self._keeps_all:
                 return None, read_schemaless(data)
-            self._warn(name)
+            raise DataError(f"the JSON Schema lacks the property {name}: declare it, or set undeclared.properties=drop")
         return self._schema, value
 
 
@@ -211,6 +214,9 @@ class JsonSchemaSettings(RegistrySettings):
         "Whether objects are open, so that no field can be added. By default only if the subject's are.", default=None
     )
     key_nulls: _Nulls = setting("What becomes of a key's property that may be absent, but not null.", default="refuse")
+    undeclared_properties: Literal["refuse", "drop"] = setting(
+        "What becomes of a record with a property that its schema does not declare.", default="refuse"
+    )
 
     def style(self) -> Style:
         return Style(self.decimal_format == "NUMERIC", None if self.ignore_default_for_nullables else True)
@@ -243,6 +249,6 @@ class JsonSchemaConverter(RegistryConverter[JsonSchemaSettings]):
             schema = _schema_of(node := resolve(*written.texts))
         except ValueError:
             return _UntypedCodec(written)
-        return _TypedCodec(
-            written, node, schema, self.settings.style(), self.settings.key_nulls if self.is_key else "omit"
-        )
+        settings = self.settings
+        nulls, drops = settings.key_nulls if self.is_key else "omit", settings.undeclared_properties == "drop"
+        return _TypedCodec(written, node, schema, settings.style(), nulls, drops=drops)

@@ -42,6 +42,7 @@ TRUNCATED: Final = Cause("it was truncated, and skipped.operations leaves that e
 SKIPPED: Final = Cause("errors.tolerance=all has skipped an event. Mend its cause first", Need.REMOVAL, adds_rows=True)
 MISSED: Final = Cause("a sink has missed some of its events", Need.REMOVAL, adds_rows=True)
 RESET: Final = Cause("the connector has begun anew, so its copies may have rows that were deleted before", Need.REMOVAL)
+SHARED_TOPIC: Final = Cause("it has shared its topic with another table, and has one of its own now", Need.SNAPSHOT)
 GAP: Final = Cause("the server had lost changes before the connector read them", Need.REMOVAL)
 
 

@@ -22,11 +22,11 @@ from barnabas.connect.api import PRIVATE, FatalError, Json, Offsets
 from barnabas.connect.api.context import LASTING
 from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.headers import CapturedTable, LatestSnapshot
-from barnabas.connect.changes.names import topic_name
 from barnabas.connect.connectors.capture.hidden.suspects import Suspected
 from barnabas.connect.connectors.capture.history import ColumnHistory
 from barnabas.connect.connectors.capture.repair.causes import JOINED, MISSED, RESET, SKIPPED, Cause, Need
 from barnabas.connect.connectors.capture.settings import ChangeSettings, matches
+from barnabas.connect.connectors.capture.topics import Topics
 
 T = TypeVar("T")
 
@@ -152,9 +152,9 @@ class Ledger:
         self._connector, self.origin, self.removes = connector, offset[_ORIGIN], offset["removes"]
 
         def described(table: str) -> CapturedTable:
-            entry, parts = self._entry(table), (settings.topic_prefix, *table.split(".", 1))
-            latest = replace(self._latest_snapshot(table, entry), table=".".join(parts))
-            return CapturedTable(entry.topic or topic_name(settings.topic_delimiter, *parts), latest)
+            entry = self._entry(table)
+            latest = replace(self._latest_snapshot(table, entry), table=f"{settings.topic_prefix}.{table}")
+            return CapturedTable(entry.topic or Topics(settings, self._history).known(table), latest)
 
         return [described(table) for table in json.loads(offset["tables"])]
 

@@ -11,7 +11,7 @@ from barnabas.connect.connectors.capture.dialect import Dialect
 from barnabas.connect.connectors.postgres.events.schemas import SOURCE
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.connectors.postgres.types.losses import loss_test
-from barnabas.connect.connectors.postgres.types.mapping import codec_for, is_binary
+from barnabas.connect.connectors.postgres.types.mapping import codec_for, is_binary, is_text
 from barnabas.connect.connectors.postgres.types.stand_ins import default_value, unavailable_value
 from barnabas.connect.data import Schema
 
@@ -33,7 +33,10 @@ class PostgresDialect(Dialect):
         return is_binary(kind, self._settings)
 
     def loss_test(self, kind: ColumnType) -> Callable[[Any], bool] | None:
-        return loss_test(kind, self._settings)
+        return None if self.is_text(kind) else loss_test(kind, self._settings)
+
+    def is_text(self, kind: ColumnType) -> bool:
+        return is_text(kind, self._settings)
 
     def unavailable(self, kind: ColumnType, schema: Schema) -> Any:
         return unavailable_value(self._settings.placeholder, kind, schema)

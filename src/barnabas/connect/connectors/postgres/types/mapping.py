@@ -51,6 +51,8 @@ _FIXED: Final[Mapping[str, Codec]] = {
 
 def codec_for(kind: ColumnType, settings: PostgresSettings) -> Codec | None:
     """None if the type is unknown, and the settings leave such columns out."""
+    if is_text(kind, settings):
+        return _FIXED["text"]
     codec = _known(kind, settings)
     if codec is None and settings.include_unknown_datatypes:
         return binary_codec(settings, str.encode)
@@ -60,7 +62,13 @@ def codec_for(kind: ColumnType, settings: PostgresSettings) -> Codec | None:
 def is_binary(kind: ColumnType, settings: PostgresSettings) -> bool:
     """Whether `binary.handling.mode` gives the form of the type, or of its items."""
     item = kind.item or kind
-    return item.name == "bytea" or _known(item, settings) is None
+    return not is_text(kind, settings) and (item.name == "bytea" or _known(item, settings) is None)
+
+
+def is_text(kind: ColumnType, settings: PostgresSettings) -> bool:
+    """As in `Dialect`."""
+    is_unknown = kind.is_nested or _known(kind.item or kind, settings) is None
+    return is_unknown and settings.include_unknown_datatypes is None
 
 
 def _known(kind: ColumnType, settings: PostgresSettings) -> Codec | None:
