@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 from typing import Final
-from unittest import mock
 
 from barnabas.service.topic_log import TopicLog
-from barnabas.sql.dialect import DIALECTS, KSQLDB, STANDARD
 from barnabas.sql.engine import stops
 from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.commands.records import Remedy
@@ -65,7 +63,7 @@ def _only_here(local, count, guess):
 
 def _believes_it_is_placed(original, *arguments):
     pipeline = original(*arguments)
-    pipeline.is_placed = True
+    pipeline.is_placed, pipeline.may_lack_keys = True, False
     return pipeline
 
 
@@ -73,10 +71,9 @@ def _never_takes_out(original, step, key, row, change, counts):
     return original(step, key, row, change, counts if change > 0 else {})
 
 
-def _in_a_replay(name, patch, *steps, dialect=STANDARD):
+def _in_a_replay(name, patch, *steps):
     def alone(seed):
-        with mock.patch.dict(DIALECTS, standard=dialect):
-            run_case(Case("sql", steps, seed, rows=60, is_nested=True))
+        run_case(Case("sql", steps, seed, rows=60, is_nested=True))
 
     return Mutant(f"sql: {name}", (patch,), 1, promise="rows are right", alone=alone)
 
@@ -152,7 +149,6 @@ MUTANTS: Final = (
         Read(Topic("stream", 3)),
         Rekey("a", 3),
         Summarise("k", ("COUNT(*)",)),
-        dialect=KSQLDB,  # in the standard dialect, every grouping of a stream repartitions
     ),
     _in_a_replay(
         "COUNT(DISTINCT) keeps the value of a row that has left its table",
