@@ -225,7 +225,10 @@ class Queries(Work):
         """)
 
     def add(self, name):
-        self.site.sql(f"CREATE TABLE sums_{name} AS SELECT product, SUM(n) AS total FROM sales GROUP BY product;")
+        """A query in the standard dialect would bar the way back."""
+        dialect = {"barnabas.sql.dialect": "ksqldb"} if self.site.release == "this" else {}
+        select = "SELECT product, SUM(n) AS total FROM sales GROUP BY product"
+        self.site.sql(f"CREATE TABLE sums_{name} AS {select};", dialect)
 
     def results(self, numbers):
         groups = sorted(_by_product(numbers).items())
