@@ -265,7 +265,7 @@ def test_headers_do_not_give_away_what_a_setting_hides(postgres):
     postgres.sql("CREATE TABLE t AS SELECT timetz '01:23+05' a, circle '(0,0),777' b, '{{777}}'::int[] c")
     [read] = captured(postgres, settings={"column.mask.with.3.chars": "public.t.[ab]", "column.exclude.list": ".*c"})
     assert [each.value for each in read.headers if each.key in ("__barnabas.row", "__barnabas.columns")] == [
-        'v1 {"a":["text",["string"]]}'
+        'v1 {"a":["text",["string"]],"b":["text",["string"]]}'
     ]
 
 

@@ -20,11 +20,12 @@ from tests.support.connect.captured import captured
 from tests.support.logs import capture_logs
 
 LOGIN = dict.fromkeys(("database.hostname", "database.user", "database.dbname", "topic.prefix"), "shop")
+IN_HEADERS = {"include.unknown.datatypes": "false"}
 TEXTS = {"span": "P1M", "grid": "{{1}}", "home": "<(0,0),1>"}
 
 
 def event():
-    envelopes, number = Envelopes(PostgresSettings.parse(LOGIN), "run"), ColumnType("int4")
+    envelopes, number = Envelopes(PostgresSettings.parse(LOGIN | IN_HEADERS), "run"), ColumnType("int4")
     types = [number, ColumnType("interval"), ColumnType("array", item=number), ColumnType("circle")]
     table = envelopes.table(Definition("public", "t", tuple(map(Column, ["id", *TEXTS], types)), ("id",)))
     return envelopes.read(table, ["1", *TEXTS.values()], envelopes.source(0, 1))

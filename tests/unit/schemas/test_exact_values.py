@@ -257,15 +257,16 @@ def test_debeziums_overflowed_dates_keep_their_sign():
     assert list(map(logical_type(DAY).meaning, days)) == [Infinity.POSITIVE, Infinity.NEGATIVE] * 2
 
 
-def test_an_undeclared_property_is_kept_or_named(url, logs):
+def test_an_undeclared_property_is_kept_or_refused(url):
     item = {"type": "object", "properties": {"a": {"type": "integer"}}}
     row = {"type": "object", "properties": {"all": {"type": "array", "items": item}}}
-    for schema, kept in (row, {"a": 1}), ({"allOf": [row]}, {"a": 1, "b": 2}):
+    for schema, kept in ({"allOf": [row]}, {"a": 1, "b": 2}), (row, {"a": 1}):
         all = Parties(url, "JSON", schema)
-        read, data = all.connect()[1], prefix(all.id) + b'{"all":[{"a":1,"b":2}]}'
+        read, data = all.connect(**{"undeclared.properties": "drop"})[1], prefix(all.id) + b'{"all":[{"a":1,"b":2}]}'
         assert read(data) == read(data) == {"all": [kept]}
         assert read(all.connect()[0]({"all": [kept]})) == {"all": [kept]}
-    assert [each["field"] for each in logs if "field" in each] == ["all.b"]
+    with pytest.raises(DataError, match=r"lacks the property all\.b"):
+        all.connect()[1](data)
 
 
 def test_an_unsigned_number_turns_negative_only_on_request(url):

@@ -13,6 +13,7 @@ from barnabas.connect.data import DataError, Record, Schema, SinkRecord
 from barnabas.connect.data.logical import EPOCH, timestamp_from_millis
 from barnabas.connect.data.text import parse_number
 from barnabas.connect.transforms.reshape import DefaultsSettings, Reshape, fields_of, schemas_of, with_fields
+from barnabas.runtime.logging import get_logger
 
 
 class InsertFieldSettings(DefaultsSettings):
@@ -122,6 +123,7 @@ class Unmasked(DataError):
     """Its text quotes no record."""
 
 
+_log: Final = get_logger(__name__)
 _OF_CONNECTORS: Final = "io.debezium.connector."
 """Begins the schema names of heartbeats and other records that have no row."""
 _BLANKS: Final[dict[type, object]] = {datetime: EPOCH, date: EPOCH.date(), time: EPOCH.time()}
@@ -152,7 +154,11 @@ class MaskField(Reshape[MaskFieldSettings]):
     def new_value(self, value: Any, schema: Schema | None, record: Record) -> Any:
         fields = fields_of(value, schema, with_defaults=self.settings.replace_null_with_default)
         if schema is None and (missing := {name for name in self.settings.fields if name not in fields}):
-            self._refuse(missing.intersection(_names_in(fields)))  # without a schema, a field may simply be absent
+            deeper = set(_names_in(fields))  # without a schema, a field may simply be absent
+            self._refuse({name for name in missing if not deeper.isdisjoint((name, name.rpartition(".")[2]))})
+            if not self._has_checked:
+                _log.warning("MaskField finds no such fields at the top of its first record", fields=sorted(missing))
+        self._has_checked = True
         for name in self.settings.fields:
             if schema is None:
                 fields[name] = self._masked(name, fields.get(name))

@@ -22,7 +22,7 @@ def rows(records):
 def test_the_events_are_those_that_debezium_gave(postgres, name):
     case = CASES[name]
     prepare(case, postgres)
-    with Watcher(postgres, case.settings) as watcher:
+    with Watcher(postgres, {"include.unknown.datatypes": "false"} | case.settings) as watcher:
 
         def wait_for_mark(number):
             watcher.poll_until(lambda: any(record.key == {"step": number} for record in watcher.records))

@@ -211,14 +211,6 @@ def test_a_table_that_has_left_the_filter_is_known_when_it_returns(postgres):
         assert_stops(watcher)
 
 
-@pytest.mark.parametrize("reviewed", ["", "public.t.secret"])
-def test_a_warning_names_a_hidden_column_in_the_key(postgres, reviewed):
-    postgres.sql("CREATE TABLE t (secret text PRIMARY KEY); INSERT INTO t VALUES ('clear')")
-    with capture_logs(every_thread=True) as logs, Watcher(postgres, MASK | {"column.reviewed.list": reviewed}) as it:
-        it.drain()
-    assert ("in the records' keys" in str(logs)) != bool(reviewed)
-
-
 @pytest.mark.parametrize(("parent", "part", "by_root"), [("t", "u", "false"), ("u", "t", "true")])
 def test_a_partition_and_its_parent_do_not_reveal_each_other(postgres, parent, part, by_root):
     postgres.sql(f"CREATE TABLE {parent} (id int PRIMARY KEY, secret text) PARTITION BY RANGE (id)")

@@ -1,5 +1,7 @@
 """The source copies a table again when its rows may have changed without events, and only then."""
 
+import shlex
+
 import pytest
 
 from barnabas.connect.api import FatalError, Offsets
@@ -298,3 +300,32 @@ def test_tables_whose_names_give_one_topic_get_one_each_for_good(postgres):
     with Watcher(postgres, REPAIRS, offsets=reset(second.offsets)) as anew:
         anew.drain()
     assert topics(anew) == topics(second)
+
+
+def test_a_rewrite_raises_one_doubt_that_outlives_a_restart(shop):
+    with Watcher(shop, REPAIRS) as watcher:
+        look(watcher)
+        assert watcher.task.doubts == {}
+        shop.sql("ALTER TABLE t ALTER stock TYPE bigint USING stock * 100")
+        look(watcher)
+        doubts = watcher.task.doubts
+        watcher.restart()
+        look(watcher)
+        assert (list(doubts), watcher.task.doubts) == (["public.t"], doubts)
+
+
+@pytest.mark.parametrize(
+    "harm",
+    [
+        "ALTER TABLE t SET UNLOGGED",
+        "ALTER TABLE t ALTER name SET NOT NULL; CREATE UNIQUE INDEX n ON t (name);"
+        "ALTER TABLE t REPLICA IDENTITY USING INDEX n",
+    ],
+)
+def test_a_table_whose_changes_the_log_lacks_is_out_of_sync_until_its_command_has_run(shop, harm):
+    with Watcher(shop, REPAIRS) as watcher:
+        look(watcher)
+        run(shop, [harm, "UPDATE t SET id = id + 100"])
+        state = settle(watcher)["t"]
+        assert state.state == "out of sync"
+        follows(watcher, [shlex.split(state.command)[-1]])

@@ -162,6 +162,7 @@ def test_the_start_says_what_will_not_be_copied(postgres):
         CREATE TABLE b (id int); CREATE UNLOGGED TABLE u (id int);
         CREATE PUBLICATION dbz_publication FOR TABLE a WITH (publish = 'insert')""")
     settings = {"table.include.list": "public.[abu],c", "column.exclude.list": "id", "time.precision.mode": "connect"}
+    settings["include.unknown.datatypes"] = "false"
     with capture_logs(every_thread=True) as logs, Watcher(postgres, settings) as watcher:
         watcher.drain()
     for text, named in {

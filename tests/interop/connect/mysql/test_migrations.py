@@ -143,3 +143,13 @@ def test_a_generated_column_does_not_reveal_a_hidden_one(db):
         db.sql("INSERT INTO t (id, secret) VALUES (2, 'clear')")
         assert settle(watcher)["t"].command.endswith(f"column.reviewed.list={db.name}.t.v")
     assert "clear" not in repr([each.value for each in watcher.records])
+
+
+def test_a_column_that_is_altered_there_and_back_raises_a_doubt(db):
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, v varchar(9) CHARSET latin1)", "INSERT INTO t VALUES (1, 'a')")
+    with Watcher(db, REPAIRS) as watcher:
+        look(watcher)
+        assert watcher.task.doubts == {}
+        db.sql("ALTER TABLE t MODIFY v varbinary(9)", "ALTER TABLE t MODIFY v varchar(9) CHARSET utf8mb4")
+        look(watcher)
+        assert list(watcher.task.doubts) == [f"{db.name}.t"]

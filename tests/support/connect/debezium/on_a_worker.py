@@ -82,7 +82,7 @@ class RunningSource:
 def events_of(case, url, bootstrap, database):
     prepare(case, database)
     source = RunningSource(url, bootstrap, database)
-    source.start({"poll.interval.ms": "20", **case.settings})
+    source.start({"poll.interval.ms": "20", "include.unknown.datatypes": "false", **case.settings})
     source.wait_until_streaming()
     play(case, database, source.wait_for_mark)
     source.stop()

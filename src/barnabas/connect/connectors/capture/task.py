@@ -8,7 +8,7 @@ from typing import Any, Final, TypeVar
 
 from barnabas.connect.api import PRIVATE, ConnectError, FatalError, Json, Offsets, RetriableError
 from barnabas.connect.api.signals import SignalledSource
-from barnabas.connect.api.tables import TableState
+from barnabas.connect.api.tables import Doubt, TableState
 from barnabas.connect.changes.headers import COPY, CapturedTable
 from barnabas.connect.connectors.capture.envelopes import Envelopes, Events
 from barnabas.connect.connectors.capture.history import Truncations
@@ -53,6 +53,7 @@ class ChangeSource(SignalledSource[C]):
         self._shared: Final = envelopes
         self._snapshots: Final = Snapshots(settings, self.inbox, envelopes.ledger)
         self.table_states: Mapping[str, TableState] = {}
+        self.doubts: Mapping[str, Doubt] = {}
         self._shown = -1
         """The ledger's version of those states."""
         self._is_after_gap = False
@@ -171,7 +172,7 @@ class ChangeSource(SignalledSource[C]):
             self.context.advance(partition, names)
             is_urgent = True
         self._show_tables()
-        is_urgent |= self._snapshots.settle()
+        is_urgent |= self._snapshots.settle() or self.inbox.has_response
         offset = {**position, **self._snapshots.offset, **(self._truncations.to_offset() if self._truncations else {})}
         has_new_phase = self._offered is None or self._offered.get("snapshot") != offset.get("snapshot")
         if offset != self._offered and (is_urgent or has_new_phase or time.monotonic() >= self._next_offer):
@@ -188,7 +189,7 @@ class ChangeSource(SignalledSource[C]):
                 tell = _log.info if state.state == "copying" else _log.warning
                 facts = {"table": table, "reason": state.reason, "command": state.command}
                 tell(f"a table is {state.state}", connector=self.context.connector, **facts)
-        self.table_states = states
+        self.doubts, self.table_states = self._shared.ledger.doubts(), states
 
     def _due_heartbeats(self) -> list[SourceRecord]:
         interval = self.settings.heartbeat_interval_ms / 1000

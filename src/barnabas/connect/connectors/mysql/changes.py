@@ -185,6 +185,7 @@ class Changes:
             )
         if name[0] not in SYSTEM_DATABASES and name not in self._warned:
             self._warned.add(name)
+            self._envelopes.ledger.doubt_all()
             _log.warning(
                 "a change was logged as a statement; no event tells what it did through views, triggers or functions",
                 table=".".join(name),

@@ -9,7 +9,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from barnabas.connect.connectors.capture.repair.causes import DROPPED, JOINED, REPLACED, Cause, Need
+from barnabas.connect.connectors.capture.repair.causes import ALTERED, DROPPED, JOINED, REPLACED, Cause, Need
 from barnabas.connect.connectors.mysql.cascades import Cascades
 from barnabas.connect.connectors.mysql.columns import Layout
 from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
@@ -43,6 +43,8 @@ class SchemaWatcher:
             cause = JOINED if effect.former else REPLACED if effect.verb == "ALTER" else DROPPED
             for each in [table] if name[1] else [it for it in ledger.known if it.startswith(table)]:
                 ledger.add_cause(each, cause)
+        if effect.verb == "ALTER":
+            ledger.add_cause(table, ALTERED)
         if effect.changes_values:
             ledger.add_cause(table, _RENAMED)
         for outdated in (name, effect.former or name):

@@ -170,6 +170,7 @@ class Stream:
                 self._reach(message.event)
             case _ if self._settings.event_processing_failure_handling_mode == "warn":
                 _log.warning("a change is lost", reason=str(message), file=self._file, pos=self._pos)
+                self._envelopes.ledger.doubt_all()
             case _:
                 yield from self._flush()
                 raise message

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from barnabas.connect.connectors.postgres.blind_spots import UNLOGGED
 from barnabas.connect.connectors.postgres.catalog import Catalog
 from barnabas.connect.connectors.postgres.connection import Connection
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
@@ -15,10 +16,6 @@ _FINE_TIMES: Final = """
     WHERE ARRAY[t.oid, typelem, typbasetype] && '{time,timestamp}'::regtype[]::oid[]
         AND greatest(atttypmod, typtypmod) NOT BETWEEN 0 AND 3
 """
-_UNLOGGED: Final = """
-    SELECT nspname, relname FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
-    WHERE relkind = 'r' AND relpersistence = 'u'
-"""
 _OPERATIONS: Final = {"c": "insert", "u": "update", "d": "delete", "t": "truncate"}
 _PUBLISHES: Final = "SELECT pubinsert, pubupdate, pubdelete, pubtruncate FROM pg_publication WHERE pubname = %s"
 
@@ -26,7 +23,7 @@ _log: Final = get_logger(__name__)
 
 
 def warn_of_settings(connection: Connection, settings: PostgresSettings) -> None:
-    if unlogged := [".".join(each) for each in connection.query(_UNLOGGED) if settings.includes_table(*each)]:
+    if unlogged := [".".join(each) for each in connection.query(UNLOGGED) if settings.includes_table(*each)]:
         _log.warning("unlogged tables are left out; ALTER TABLE ... SET LOGGED lets them in", tables=unlogged)
     if settings.time_precision_mode == "connect":
         tables = {it.oid: str(it) for it in Catalog(connection).tables() if settings.includes_table(it.schema, it.name)}

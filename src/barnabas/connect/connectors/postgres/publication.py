@@ -97,12 +97,12 @@ def admit_new_tables(
         if table.oid in without_identity:
             why = "it has no primary key, so PostgreSQL would refuse its updates and deletes if it were published"
             cure = sql.SQL("ALTER TABLE {} REPLICA IDENTITY FULL").format(table.in_sql)
-            command = _in_psql(settings, cure)
+            command = in_psql(settings, cure)
             if table.is_partitioned:
                 why, command = f"{why}. Give it one, or give each partition REPLICA IDENTITY FULL", ""
             outside[str(table)] = TableState("waiting", why, command)
         elif why := _try(connection, add) if adds else "it has left the publication":
-            outside[str(table)] = TableState("waiting", why, _in_psql(settings, add))
+            outside[str(table)] = TableState("waiting", why, in_psql(settings, add))
     return outside
 
 
@@ -119,7 +119,7 @@ def _try(connection: Connection, statement: sql.Composed) -> str:
     return ""
 
 
-def _in_psql(settings: PostgresSettings, statement: sql.Composed) -> str:
+def in_psql(settings: PostgresSettings, statement: sql.Composed) -> str:
     return shlex.join(("psql", settings.database_dbname, "-c", statement.as_string()))
 
 

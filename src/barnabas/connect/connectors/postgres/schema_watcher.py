@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from psycopg import errors, sql
 
 from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.postgres.blind_spots import blind_spots
 from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
 from barnabas.connect.connectors.postgres.connection import Connection
 from barnabas.connect.connectors.postgres.coverage import Coverage, Seen
@@ -54,6 +55,7 @@ class SchemaWatcher:
     def __init__(self, connection: Connection, envelopes: Envelopes, coverage: Coverage) -> None:
         self._connection: Final = connection
         self._catalog: Final = Catalog(connection)
+        self._envelopes: Final = envelopes
         self._settings: Final = envelopes.settings
         self._ledger: Final = envelopes.ledger
         self._foresee: Final = envelopes.foresee
@@ -108,5 +110,6 @@ class SchemaWatcher:
         finally:
             connection.maybe_roll_back()
         outside = admit_new_tables(connection, settings, captured, self._ledger.has_rows)
+        outside |= blind_spots(connection, self._envelopes, captured)
         self._ledger.list_tables([str(each) for each in captured.values()], outside)
         return poll

@@ -108,9 +108,13 @@ def gap(slot: Slot | None, position: Position | None, settings: PostgresSettings
         return None
     if position.lsn > slot.end_of_wal:
         return f"the offset {lsn_text(position.lsn)} lies beyond this server's WAL, as after a restore"
-    if position.is_exact and slot.confirmed > position.lsn:
+    if is_overtaken(slot, position):
         overtaken = f"{name} is at {lsn_text(slot.confirmed)}, ahead of the offset {lsn_text(position.lsn)}"
         if settings.offset_mismatch_strategy == "trust_offset":
             return overtaken
         _log.warning("changes may be missing", reason=overtaken)
     return None
+
+
+def is_overtaken(slot: Slot, position: Position) -> bool:
+    return position.is_exact and slot.confirmed > position.lsn

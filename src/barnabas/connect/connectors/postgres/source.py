@@ -33,6 +33,7 @@ from barnabas.connect.connectors.postgres.slot import (
     find_slot,
     fork,
     gap,
+    is_overtaken,
 )
 from barnabas.connect.connectors.postgres.snapshot import Snapshot
 from barnabas.connect.connectors.postgres.stream import Stream, Unpublished
@@ -166,6 +167,8 @@ class PostgresSource(CaptureSource[PostgresSettings]):
             if reason:
                 self._accept_gap(reason)
                 position = None
+            elif slot is not None and position is not None and is_overtaken(slot, position):
+                self._envelopes.ledger.doubt_all()
             if slot is not None and slot.is_lost:
                 drop_slot(replication, name)
                 slot = None

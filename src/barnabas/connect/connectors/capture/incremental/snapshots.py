@@ -176,7 +176,8 @@ class Snapshots:
             self._unstored |= set() if posted.partition else {signal.id[:LONGEST_NAME]}
 
     def _make_up(self, signal: Signal) -> None:
-        """Nobody waits for a report."""
+        """Nobody waits for a report, but a comparison waits for the stored position."""
+        self._inbox.has_response = True
         try:
             requests = decoded(signal.data, list[MissedEvents])
         except Refused as refusal:

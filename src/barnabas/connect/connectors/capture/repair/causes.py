@@ -18,6 +18,7 @@ class Need(IntEnum):
     """Each includes those before it."""
 
     NOTHING = 0
+    """As a cause's need, it is a doubt: the sinks compare the table, and that shows whether it needs more."""
     ONE_ROW = 1
     """Any row will do, because its headers have the news."""
     SNAPSHOT = 2
@@ -43,6 +44,8 @@ SKIPPED: Final = Cause("errors.tolerance=all has skipped an event. Mend its caus
 MISSED: Final = Cause("a sink has missed some of its events", Need.REMOVAL, adds_rows=True)
 RESET: Final = Cause("the connector has begun anew, so its copies may have rows that were deleted before", Need.REMOVAL)
 SHARED_TOPIC: Final = Cause("it has shared its topic with another table, and has one of its own now", Need.SNAPSHOT)
+ALTERED: Final = Cause("the source's table was altered or rewritten", Need.NOTHING)
+UNSEEN: Final = Cause("the source may have missed a change", Need.NOTHING, adds_rows=True)
 GAP: Final = Cause("the server had lost changes before the connector read them", Need.REMOVAL)
 
 
@@ -50,6 +53,8 @@ def causes(table: Definition, old: Names, new: Names, is_sent: Callable[[str], b
     """What the step from the `old` definition to the `new` one means for the rows that were sent before it."""
     if old.oid and old.oid != new.oid:
         yield DROPPED
+    if (old.file, old.types) != (new.file, new.types):
+        yield ALTERED
     widened = [name for name, kind in new.types.items() if name in old.types and _widens(old.types[name], kind)]
     is_rewritten = new.file != old.file and not widened
     keys = {*(old.key or ()), *(new.key or ())}

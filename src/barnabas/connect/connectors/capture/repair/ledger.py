@@ -20,11 +20,11 @@ from msgspec.structs import replace
 
 from barnabas.connect.api import PRIVATE, FatalError, Json, Offsets
 from barnabas.connect.api.context import LASTING
-from barnabas.connect.api.tables import TableState
+from barnabas.connect.api.tables import Doubt, TableState
 from barnabas.connect.changes.headers import CapturedTable, LatestSnapshot
 from barnabas.connect.connectors.capture.hidden.suspects import Suspected
 from barnabas.connect.connectors.capture.history import ColumnHistory
-from barnabas.connect.connectors.capture.repair.causes import JOINED, MISSED, RESET, SKIPPED, Cause, Need
+from barnabas.connect.connectors.capture.repair.causes import JOINED, MISSED, RESET, SKIPPED, UNSEEN, Cause, Need
 from barnabas.connect.connectors.capture.settings import ChangeSettings, matches
 from barnabas.connect.connectors.capture.topics import Topics
 
@@ -75,6 +75,9 @@ class _Entry(Struct, frozen=True, omit_defaults=True):
     """A sink has asked for a snapshot with a higher number."""
     topic: str = ""
     """Known only if transforms may choose it."""
+    doubt: str = ""
+    doubted_at: int = 0
+    """The latest doubt, and when it came. It is never cleared, because the worker knows which it has dealt with."""
 
 
 class Ledger:
@@ -112,7 +115,7 @@ class Ledger:
         self._tables: frozenset[str] = frozenset()
         """Those that are captured now, and tracked."""
         self._outside: Mapping[str, TableState] = {}
-        """Those that should be captured and are not, with the reason."""
+        """Those whose changes the database does not report in full, with the reason."""
         self._held: Final[dict[str, TableState]] = {}
         """Those whose events cannot be made, as while a column may reveal a hidden one."""
         self.refused: Final[dict[str, TableState]] = {}
@@ -200,7 +203,7 @@ class Ledger:
         return table in self._entries and self._entries[table].has_rows
 
     def list_tables(self, captured: Collection[str], outside: Mapping[str, TableState]) -> None:
-        """`outside` are those that should be captured, and are not."""
+        """`outside` are those whose changes the database does not report in full."""
         self._store_captured({*captured, *outside})
         tables = frozenset(filter(self.tracks, captured))
         outside = {table: state for table, state in outside.items() if self.tracks(table)}
@@ -225,6 +228,9 @@ class Ledger:
         entry = self._entry(table)
         if not self.tracks(table) or not (entry.has_rows or entry.need or entry.is_covered or cause.adds_rows):
             return
+        if cause.need is Need.NOTHING:
+            self._keep(table, replace(entry, doubt=cause.reason, doubted_at=max(self.now, entry.doubted_at + 1)))
+            return
         if cause.need is Need.ONE_ROW and (entry.need or self.mode == "report"):
             return
         if entry.is_covered or entry.need <= Need.ONE_ROW:
@@ -237,6 +243,14 @@ class Ledger:
         if cause.moves_keys:
             entry = self._renumbered(entry, "", removes=True)
         self._keep(table, entry)
+
+    def doubt_all(self) -> None:
+        """A change may be lost, and nothing tells of which table."""
+        for table in self.known:
+            self.add_cause(table, UNSEEN)
+
+    def doubts(self) -> dict[str, Doubt]:
+        return {table: Doubt(it.doubt, str(it.doubted_at)) for table, it in self._entries.items() if it.doubt}
 
     def admitted(self, table: str, define: Callable[[], T]) -> T | None:
         """None if the table's events cannot be made. It then waits alone, because a snapshot can make up for them."""
