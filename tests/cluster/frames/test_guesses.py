@@ -206,12 +206,13 @@ def test_a_field_with_the_name_of_a_records_column_is_named_and_written_back(kaf
     assert list(map(json.loads, values)) == [record] * 2
 
 
-def test_a_shell_without_a_server_tells_what_its_persistent_query_has_skipped(kafka, topic, monkeypatch):
+def test_a_shell_without_a_server_tells_where_its_persistent_query_has_stopped(kafka, topic, monkeypatch):
     monkeypatch.setattr(facts, "SAMPLE", 2)
     send(kafka, topic, [{"price": 20}, {"price": 19.99}, {"price": 0.5}, {"price": 1, "late": 1}, {"price": 20}])
-    script = f"SET 'auto.offset.reset'='earliest'; CREATE STREAM {topic}_copy AS SELECT * FROM {topic};"
-    said = " ".join(run_here("sql", "--bootstrap", kafka.bootstrap, "-e", script).stderr.split())
-    assert re.search(r"2 records could not be .* offset 1: .*PRICE: a fraction .* late \(1\)", said)
+    script = f"CREATE STREAM {topic}_copy AS SELECT * FROM {topic};"
+    done = run_here("sql", "--bootstrap", kafka.bootstrap, "-e", script)
+    assert done.returncode == 1
+    assert re.search(r"has stopped at .* offset 1: .*PRICE: a fraction .* 19\.99", " ".join(done.stderr.split()))
 
 
 def written(kafka, topic, frame, **options):

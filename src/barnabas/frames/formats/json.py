@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from functools import partial
 from typing import Any, Final
 
+import msgspec
 import pyarrow as pa
 from pyarrow import compute, types
 from pyarrow import json as arrow_json
 
+from barnabas.frames.arrays import JSON
 from barnabas.frames.formats.fitting import fitter, holds
 from barnabas.frames.formats.meanings import SCALARS, decimal_type, meant, stored_type
 from barnabas.schemas.json.inference import (
@@ -29,7 +30,9 @@ from barnabas.schemas.json.reading import read_json
 from barnabas.schemas.tree import Node
 
 _FEW: Final = 100
-_LONG_FRACTION: Final = re.compile(rb"(?<![\d.])(?=[\d.]{17})\d+\.\d+(?:[eE][+-]?\d{1,3})?")
+_LONG: Final = 17
+"""A shorter fraction has at most 15 digits, which a float holds."""
+_ONLY_NUMBERS: Final = bytes(each if each in b"0123456789.eE+-" else 32 for each in range(256))
 _AS_ZEROS: Final = bytes.maketrans(b"123456789.", b"0" * 10)
 _DIALECT: Final = Dialect(max_columns=2000, max_fields=200, deepest=20)
 _TYPES: Final = {"null": pa.null(), "boolean": pa.bool_(), "integer": pa.int64(), "fraction": pa.float64()}
@@ -110,10 +113,15 @@ def _may_be_rounded(array: pa.Array, text: bytes) -> bool:
     bounds = [compute.call_function("min_max", [each]).as_py() for each in _floats_in(array)]
     if any(abs(each or 0) >= EXACT_IN_FLOAT for pair in bounds for each in pair.values()):
         return True
-    if not bounds or b"0" * 17 not in text.translate(_AS_ZEROS):
+    if not bounds or b"0" * _LONG not in text.translate(_AS_ZEROS):
         return False
-    fractions = map(bytes.decode, _LONG_FRACTION.findall(text))
-    return not all(repr(float(each)) == each or fits_float(Decimal(each)) for each in fractions)
+    written = [each for each in text.translate(_ONLY_NUMBERS).split() if len(each) >= _LONG and b"." in each]
+    try:
+        floats = msgspec.json.decode(b"[%b]" % b",".join(written), type=list[float])
+    except msgspec.DecodeError:  # one is a part of a string, so the exact reader decides
+        return True
+    shortest = JSON.encode_lines(floats).split()
+    return not all(it == same or fits_float(Decimal(it.decode())) for it, same in zip(written, shortest, strict=True))
 
 
 def _floats_in(array: pa.Array) -> list[pa.Array]:

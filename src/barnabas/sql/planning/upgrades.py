@@ -82,23 +82,30 @@ def continued(sample: Sample, old: QueryPlan) -> Sample:
             assert isinstance(columns, StructType)
             fields = columns.fields if source.value_format == sample.value_format else source.value_columns
             formats = source.key_format, source.key_columns, source.value_format, fields
-            kept = dict(_about_kept_types(source, (), StructType(fields), StructType(sample.value_columns)))
+            types, stops = (StructType(fields), StructType(sample.value_columns)), old.dialect.stops_at_failures
+            kept = dict(_about_kept_types(source, (), *types, stops=stops))
             news = (it for it in sample.doubts if not any(it[0][: len(path)] == path for path in kept))
             doubts = (*(it for it in source.doubts if _STAYS not in it[1]), *news, *kept.items())
             return Sample(sample.topic, *formats, source.is_guessed, tuple(dict.fromkeys(doubts)))
     return sample
 
 
-def _about_kept_types(source: Source, path: Path, old: SqlType, new: SqlType | None) -> Iterator[tuple[Path, str]]:
+def _about_kept_types(
+    source: Source, path: Path, old: SqlType, new: SqlType | None, *, stops: bool
+) -> Iterator[tuple[Path, str]]:
     match old, new:
         case StructType(fields), StructType() as newer:
             for each in fields:
-                yield from _about_kept_types(source, (*path, each.name), each.type, newer.type_of(each.name))
+                yield from _about_kept_types(
+                    source, (*path, each.name), each.type, newer.type_of(each.name), stops=stops
+                )
         case (ArrayType(was), ArrayType(now)) | (MapType(_, was), MapType(_, now)):
-            yield from _about_kept_types(source, path, was, now)
+            yield from _about_kept_types(source, path, was, now, stops=stops)
         case _ if new is not None and new != old and (old.kind, new.kind) != ("DOUBLE", "BIGINT"):
             effect = "skips the records that do not fit"
-            if old.kind == "STRING":
+            if stops:
+                effect = "stops at a record that does not fit"
+            elif old.kind == "STRING":
                 effect = "reads it as text, which sorts 999 after 1000"
             elif old.kind == "BIGINT" and not source.is_guessed:  # release 0.5 has made the plan
                 effect = f"cuts fractions off, and {effect}"
