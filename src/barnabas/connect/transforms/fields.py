@@ -135,6 +135,7 @@ class MaskField(Reshape[MaskFieldSettings]):
     may_mask = True
 
     skips_null = False
+    _has_checked = False
 
     @property
     def masked_fields(self) -> list[str]:

@@ -138,6 +138,7 @@ def test_values_without_their_unit_or_scale_are_named(out, readable, named):
 def test_the_sink_knows_its_own_header_again(out, row):
     with SinkDriver(FileSink, {"file": out, "format": "csv"}) as driver:
         driver.send("t", [row, row])
+        driver.flush()
         driver.restart()
         driver.send("t", [row])
     _, first, *others = out.read_text().splitlines()

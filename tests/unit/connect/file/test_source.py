@@ -48,7 +48,7 @@ def saved(path, content):
 
 
 def test_the_offset_is_kafkas_and_counts_bytes(log):
-    with source(log) as driver:
+    with source(log, file_encoding_errors="replace") as driver:
         assert drain(driver) == []
         saved(log, "é\r\n\nb\rhalf")
         assert drain(driver) == ["é", "", "b"]
@@ -245,7 +245,7 @@ SAVED = {
 
 @pytest.mark.parametrize("content", SAVED.values(), ids=SAVED)
 def test_csv_as_people_save_it_also_across_a_restart(log, content):
-    with source(saved(log, content), format="csv", batch_size=1) as driver:
+    with source(saved(log, content), format="csv", batch_size=1, last_line_wait_ms=3000) as driver:
         [first] = driver.take(1)
         driver.restart()
         assert [first.value, *drain(driver)] == ROWS
@@ -440,3 +440,10 @@ def test_a_character_that_an_encoding_spells_in_two_ways_does_not_lose_the_place
         append(log, "c\n")
         driver.restart()
         assert drain(driver) == ["c"]
+
+
+def test_a_plain_line_that_is_not_text_is_a_bad_record(log):
+    with source(saved(log, b"a\n\xff\nb\n")) as driver:
+        assert [each.value for each in driver.poll()] == ["a"]
+        with pytest.raises(DataError, match="line 2: it has bytes that are not text"):
+            driver.poll()

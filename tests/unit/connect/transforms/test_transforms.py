@@ -168,7 +168,7 @@ def test_only_an_entry_point_with_fitting_arguments_is_accepted(installed):
 
 
 def test_a_mask_that_finds_no_field_is_reported_once():
-    mask = plugin("MaskField$Value", {"fields": "pin,card.number"})
+    mask = plugin("MaskField$Value", {"fields": "pin,card.number", "missing.fields": "ignore"})
     with capture_logs() as logged:
         for _ in range(2):
             mask.apply(SourceRecord("orders", {"pin": 1, "card": {"number": 2}}))

@@ -32,9 +32,15 @@ class Format(Protocol):
 class PlainLines:
     schema = Schema("string")
 
+    def __init__(self, *, replaces: bool) -> None:
+        self._replaces: Final = replaces
+
     def read(self, lines: Sequence[str], *, is_all: bool) -> Iterator[tuple[int, Any]]:
         values = [line.rstrip("\r\n") for line in lines]
-        return enumerate([each if each.isascii() else readable(each).lstrip(BYTE_ORDER_MARK) for each in values], 1)
+        return enumerate([each if each.isascii() else self._text(each) for each in values], 1)
+
+    def _text(self, line: str) -> str | DataError:
+        return readable(line).lstrip(BYTE_ORDER_MARK) if self._replaces or is_readable(line) else DataError(NOT_TEXT)
 
 
 class JsonLines:

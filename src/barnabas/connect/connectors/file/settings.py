@@ -40,10 +40,15 @@ class FileSourceSettings(FileSettings):
     topic: str = setting("The topic to write to.")
     batch_size: int = setting("The most records of one poll.", default=2000, minimum=1, importance="low")
     file_encoding: str = setting("The file's encoding, such as `cp1252` or `utf-16`.", default="utf-8")
+    file_encoding_errors: Literal["fail", "replace"] = setting(
+        "Whether a plain line with bytes that are not text is a bad record, or gets U+FFFD in their place.",
+        default="fail",
+        importance="low",
+    )
     max_record_bytes: int = setting("The longest line or row.", default=64 * 1024 * 1024, minimum=1, importance="low")
     last_line_wait_ms: int | None = setting(
         "How long the file must be quiet before a last line without a line end counts. -1 is for ever. By default "
-        "that holds for plain lines, and the other formats wait 3000.",
+        "only a whole JSON object, array or string does without one, after 3000.",
         default=None,
         minimum=-1,
         importance="low",

@@ -15,9 +15,10 @@ from typing import Any, Final
 import msgspec
 
 from barnabas import system
-from barnabas.connect.api import ConnectError, Sink, TopicPartition
+from barnabas.connect.api import ConnectError, FatalError, Sink, TopicPartition
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import OR_ROUND, known_schema, may_round
+from barnabas.connect.connectors.file.journal import Journal, journal_of, write_all
 from barnabas.connect.connectors.file.settings import FileSinkSettings
 from barnabas.connect.connectors.file.tables import Table
 from barnabas.connect.connectors.file.text import Text
@@ -29,6 +30,7 @@ from barnabas.schemas.times import Temporal
 
 _log: Final = get_logger(__name__)
 _LEFT_OUT: Final = "a captured column is left out, because the file's header lacks it; rename the file"
+_NO_JOURNAL: Final = "a crash can repeat lines, because the sink cannot keep its journal in the folder of its file"
 _JSON: Final = msgspec.json.Encoder(decimal_format="number")
 _STANDARD_OUTPUT: Final = 1
 _HEAD: Final = 1024 * 1024
@@ -36,6 +38,7 @@ _HEAD: Final = 1024 * 1024
 
 class FileSink(Sink[FileSinkSettings]):
     _file: int | None = None
+    _journal: Journal | None = None
 
     def split(self, max_tasks: int) -> Sequence[Any]:
         """Two tasks could each write a header."""
@@ -54,16 +57,29 @@ class FileSink(Sink[FileSinkSettings]):
         self._current()
 
     def put(self, records: Sequence[SinkRecord]) -> None:
-        file, lines, line = self._current(), [], self._line
+        file, offsets, lines, line = self._current(), [], [], self._line
+        self._header = b""
         for record in records:
             try:
                 lines.append(line(record))
+                offsets.append(record.offset)
             except (ValueError, TypeError, RecursionError) as error:
                 self.context.report(record, error)
-        data = memoryview(b"\n".join([*lines, b""]))
         self._is_synced = False
-        while data:
-            data = data[os.write(file, data) :]
+        if self._journal is None:
+            write_all(file, self._header + b"\n".join([*lines, b""]))
+        elif lines:
+            partition = records[0].original_topic, records[0].original_partition
+            self._journal.append(partition, offsets, lines, self._header)
+
+    def tick(self) -> None:
+        if self._journal is not None:
+            self._journal.forget(self.context.committed)
+
+    def close(self, partitions: Sequence[TopicPartition]) -> None:
+        self.tick()
+        if self._journal is not None:
+            self._journal.close(partitions)
 
     def flush(self, offsets: Mapping[TopicPartition, int]) -> None:
         if self._file is not None and not self._is_synced and stat.S_ISREG(os.fstat(self._file).st_mode):
@@ -72,21 +88,36 @@ class FileSink(Sink[FileSinkSettings]):
 
     def stop(self) -> None:
         if self._file is not None:
-            os.close(self._file)
-            self._file = None
+            try:
+                self.tick()
+            finally:
+                os.close(self._file)
+                self._file = self._journal = None
 
     def _current(self) -> int:
         if self.settings.file in ("", "/dev/stdout"):
             return _STANDARD_OUTPUT
         path = Path(self.settings.file)
         if self._file is None or not (path.exists() and os.path.samestat(path.stat(), os.fstat(self._file))):
+            if self._file is not None:
+                self.context.request_commit()  # the journal knows only the current file
             self.flush({})
             self.stop()
-            self._file = _open(self.context.allowed_path(path), self.settings)
+            self._file = _open(real := self.context.allowed_path(path), self.settings)
+            self._journal = self._open_journal(real, self._file)
             self._columns = []
         if self.settings.format == "csv":
             self._follow_header(self._file)
         return self._file
+
+    def _open_journal(self, path: Path, file: int) -> Journal | None:
+        if not stat.S_ISREG(os.fstat(file).st_mode):
+            return None
+        try:
+            return Journal(self.context.allowed_path(journal_of(path)), self.context.connector, file)
+        except (OSError, FatalError) as error:
+            _log.warning(_NO_JOURNAL, file=str(path), reason=str(error))
+            return None
 
     def _follow_header(self, file: int) -> None:
         """A file that has a header keeps its columns and its delimiter."""
@@ -129,8 +160,7 @@ class FileSink(Sink[FileSinkSettings]):
             )
         row = self._joined([_cell(value.get(name)) for name in columns])
         if not self._columns:
-            row = self._joined(columns) + b"\n" + row
-            self._columns = columns
+            self._header, self._columns = self._joined(columns) + b"\n", columns
         return row
 
     def _joined(self, cells: Sequence[str | None]) -> bytes:

@@ -8,16 +8,18 @@ from pathlib import Path
 from typing import Any, Final
 
 from barnabas.connect.api import PRIVATE, ConnectError, Json, Offsets, Source
-from barnabas.connect.connectors.file.formats import NOTHING, Format, JsonLines, PlainLines
+from barnabas.connect.connectors.file.formats import NOTHING, PADDING, Format, JsonLines, PlainLines
 from barnabas.connect.connectors.file.settings import FileSourceSettings
 from barnabas.connect.connectors.file.tables import Table
 from barnabas.connect.connectors.file.tail import StandardInput, Tail
-from barnabas.connect.connectors.file.text import Text, is_readable
+from barnabas.connect.connectors.file.text import Text
 from barnabas.connect.data import DataError, SourceRecord
 from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger(__name__)
 _HEAD: Final = 1024 * 1024
+_QUIET: Final = 3.0
+_WAITS: Final = "{}: the source waits for the end of this row. If it is whole, add a line end or set last.line.wait.ms."
 _QUOTE_TIMEOUT: Final = 60.0
 """The seconds for which a tolerant source waits by default before it takes an open quote for a stray one."""
 _MIN_SIZE, _MAX_SIZE = 16 * 1024, 1024 * 1024
@@ -29,6 +31,8 @@ class FileSource(Source[FileSourceSettings]):
 
     exactly_once = True
     topic_setting = "topic"
+    status_note = ""
+    """The worker shows it in the task's status."""
     _tail: Tail | StandardInput | None = None
 
     def start(self, offsets: Offsets) -> None:
@@ -47,7 +51,6 @@ class FileSource(Source[FileSourceSettings]):
         self._changes = 0
         self._size = _MIN_SIZE
         self._waits_at = -1
-        self._has_replaced = False
 
     def stop(self) -> None:
         if self._tail is not None:
@@ -73,6 +76,8 @@ class FileSource(Source[FileSourceSettings]):
             self._size *= 2
         elif tail.is_finished:
             tail.move_on()
+        waits = data and is_at_end and tail.position == before and tail.quiet_for() >= _QUIET
+        self.status_note = _WAITS.format(self._where(tail.position, 0)) if waits else ""
         if not records and (tail.position > before or not is_at_end or tail.changes != self._changes):
             self.context.wake()
         return records
@@ -89,17 +94,14 @@ class FileSource(Source[FileSourceSettings]):
         text, format = self._reader
         lines, rest = text.lines(data)
         whole = len(lines)
-        if rest and is_all:
+        if rest and is_all and (tail.is_finished or self._counts_without_end(rest)):
             lines.append(rest)
+        elif rest:
+            is_all = False
         if isinstance(format, Table) and tail.position == 0 and format.preamble:
             values, used = list[Any](), format.preamble if format.preamble <= len(lines) else 0
         else:
             values, used = self._values(tail, format, lines, whole if not tail.is_finished else len(lines), is_all)
-        if isinstance(format, PlainLines) and not self._has_replaced and not all(map(is_readable, lines[:used])):
-            self._has_replaced = True
-            _log.warning("bytes that are not text become U+FFFD; set file.encoding", file=self.settings.file)
-        if used > whole and not tail.is_finished:
-            _log.warning("a line without an end is taken as whole; see last.line.wait.ms", file=self.settings.file)
         tail.advance(text.bytes_of(lines[:used], data))
         if self._line is not None:
             self._line += used
@@ -132,8 +134,10 @@ class FileSource(Source[FileSourceSettings]):
     def _reader_for(self, head: bytes, is_all: bool) -> tuple[Text, Format] | None:
         """`None` while the file has too little to show its header."""
         settings, text = self.settings, Text(head, self.settings.file_encoding)
-        if settings.format != "csv":
-            return text, PlainLines() if settings.format == "lines" else JsonLines()
+        if settings.format == "lines":
+            return text, PlainLines(replaces=settings.file_encoding_errors == "replace")
+        if settings.format == "jsonl":
+            return text, JsonLines()
         lines, rest = text.lines(head)
         lines += [rest] if rest and is_all else []
         table = Table(lines, settings.delimiter, settings.csv_skip_lines, settings.csv_columns)
@@ -145,10 +149,15 @@ class FileSource(Source[FileSourceSettings]):
         _log.info("a table is read", file=settings.file, columns=table.columns, lines_above_rows=table.preamble)
         return text, table
 
+    def _counts_without_end(self, line: str) -> bool:
+        """No pause shows that 125 is not the start of 1250000, but a closing bracket does."""
+        is_closed = self.settings.format == "jsonl" and line.rstrip(PADDING).endswith(("}", "]", '"'))
+        return is_closed or line.endswith("\r") or self.settings.last_line_wait_ms is not None
+
     def _timeout_seconds(self) -> float:
         wait = self.settings.last_line_wait_ms
         if wait is None:
-            wait = -1 if self.settings.format == "lines" else 3000
+            return inf if self.settings.format == "lines" else _QUIET
         return inf if wait < 0 else wait / 1000
 
     def _store(self, tail: Tail | StandardInput) -> None:
