@@ -192,3 +192,20 @@ def test_older_documents_decide_the_unit_and_a_rival_is_noticed(server):
         with pytest.raises(ConnectError, match="at of counts in milliseconds"):
             driver.flush()
         server.delete("/counts")
+
+
+def test_a_topic_that_was_created_anew_does_not_lose_against_old_documents(server):
+    def write(topic_id, n, config=()):
+        with sink(server, config) as driver:
+            driver.task.context.topic_id = lambda _: topic_id
+            driver.put(keyed("anew", ("a", {"n": n}), first=9 - n))
+
+    write(b"old", 2)
+    write(b"old", 1)
+    with pytest.raises(ConnectError, match="created anew"):
+        write(b"new", 3)
+    write(b"new", 3, {"behavior.on.recreated.topic": "ignore"})
+    assert documents(server, "anew") == {"a": {"n": 1}}
+    server.delete("/anew")
+    write(b"new", 3)
+    assert documents(server, "anew") == {"a": {"n": 3}}

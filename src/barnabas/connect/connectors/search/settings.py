@@ -56,6 +56,9 @@ class SearchSettings(Settings):
     )
     round_fields: list[str] = round_fields_setting()
     unavailable_value_placeholder: str = placeholder_setting()
+    behavior_on_recreated_topic: Literal["fail", "ignore"] = setting(
+        "What to do if an index was filled from an earlier topic of the same name.", default="fail", group="Documents"
+    )
     behavior_on_truncate: Literal["fail", "ignore"] = setting(
         "For the rows of a captured table that was truncated. With ignore, its older documents stay.", default="fail"
     )
@@ -98,6 +101,12 @@ class SearchSettings(Settings):
         """By topic."""
         pairs = (pair.partition(":") for pair in self.topic_index_map)
         return {topic.strip(): index.strip() for topic, _, index in pairs}
+
+    def checks_origin(self, topic: str) -> bool:
+        """Whether offsets decide which document stays. They are versions, or else a part of the ids."""
+        ignores_key = self.key_ignore or topic in self.topic_key_ignore
+        has_versions = self.write_method == "insert" and not self.external_version_header
+        return self.behavior_on_recreated_topic == "fail" and (ignores_key or has_versions)
 
     def check(self) -> None:
         if not all(self.indexes) or not all(self.indexes.values()):

@@ -23,6 +23,7 @@ from barnabas.connect.connectors.exact import SAMPLE, UNIT_ASSUMED, known_schema
 from barnabas.connect.connectors.http_client import HttpClient, NoResponse, Response, tls_context
 from barnabas.connect.connectors.search.documents import bulk_lines, index_of, whole_objects
 from barnabas.connect.connectors.search.fields import Field, additions, units_of, without_units
+from barnabas.connect.connectors.search.origins import with_origin
 from barnabas.connect.connectors.search.settings import TLS_PREFIX, SearchSettings
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.runtime.logging import FieldWarning, get_logger
@@ -37,8 +38,9 @@ _ABOUT_THE_INDEX: Final = re.compile(
 """These come with the status of a bad document, but the server would refuse every document."""
 _SKIPPED: Final = (
     "records are skipped, because their documents have later versions. That is right after a crash or a rebalance; "
-    "if the topic was created anew or got more partitions, fill a new index"
+    "if the topic got more partitions, fill a new index"
 )
+_NO_ORIGIN: Final = "the mapping cannot keep the topic's id, so old documents would win if the topic were created anew"
 _KNOWN_MAPPINGS: Final = 1000
 _SPARE_BYTES: Final = 16 << 20
 """A response may be this much longer than ten times its request."""
@@ -96,6 +98,8 @@ class SearchSink(Sink[SearchSettings]):
         """By topic and schema, the mapping of the index."""
         self._units: dict[str, dict[str, str]] = {}
         """By index, those in which this task writes."""
+        self._origins: set[tuple[str, str, bytes]] = set()
+        """Each routed topic, with the original one and its id, that its index is known to name."""
         self._failures = 0
         self._offered: SinkRecord | None = None
         """The first record of a `put` that has not ended well yet."""
@@ -123,6 +127,10 @@ class SearchSink(Sink[SearchSettings]):
             for record in records:
                 with suppress(DataError):  # `_actions` meets it too
                     await self._map(record)
+            original = records[0].original_topic
+            for topic in dict.fromkeys(record.topic for record in records):
+                with suppress(DataError):
+                    await self._check_origin(topic, original, self.context.topic_id(original))
             self._left, self._offered = list(self._actions(records)), records[0]
         while self._left:
             await self._send(self._next_bulk())
@@ -243,6 +251,22 @@ class SearchSink(Sink[SearchSettings]):
         self._mappings[record.topic, schema] = index
         if units := units_of(index):
             self._units[path] = units | self._units.get(path, {})
+
+    async def _check_origin(self, topic: str, original: str, topic_id: bytes) -> None:
+        if not topic_id or (topic, original, topic_id) in self._origins or not self.settings.checks_origin(topic):
+            return
+        path = quote(index_of(topic, self.settings), safe="")
+        response = await self._request("GET", f"{path}/_mapping", b"")
+        if response.status == 404:
+            await self._request("PUT", path, b"{}")
+            response = await self._request("GET", f"{path}/_mapping", b"")
+        if response.is_success:
+            path, index = _newest_index(response)
+            if lacking := with_origin(path, index, original, topic_id.hex()):
+                response = await self._request("PUT", f"{path}/_mapping", msgspec.json.encode(lacking))
+        if not response.is_success:
+            log.warning(_NO_ORIGIN, index=path, reason=response.text[:300])
+        self._origins.add((topic, original, topic_id))
 
     async def _older_units(self, path: str, index: Field, schema: Schema) -> dict[str, int]:
         shown = {}
