@@ -136,6 +136,7 @@ class MirrorMakerFile:
         topics = {"config": "configs", "offset": "offsets", "status": "status"}
         defaults = {
             "group.id": f"{source}-mm2",
+            "exactly.once.source.support": "disabled",  # markers would keep a copy's offsets from being the original's
             **{f"{kind}.storage.topic": f"mm2-{name}.{source}.internal" for kind, name in topics.items()},
             **{f"{role}.converter": _BYTES for role in ("key", "value", "header")},
         }

@@ -215,7 +215,10 @@ class AtLeastOnce(Delivery):
 
 
 class ExactlyOnce(Delivery):
-    """Writes records and their offsets in one transaction. After any error the task starts again from the store."""
+    """Writes records and their offsets in one transaction. After any error the task starts again from the store.
+
+    Its producer has begun the first one.
+    """
 
     def __init__(self, attempt: Attempt, producer: CodecProducer, store: TopicStore, settings: SourceSettings) -> None:
         super().__init__(attempt, producer)
@@ -232,7 +235,6 @@ class ExactlyOnce(Delivery):
         return inf if self._began_at is None or self._boundary != "interval" else self._began_at + self._interval
 
     async def open(self, nursery: trio.Nursery) -> None:
-        await self._producer.begin_transaction()  # fences the task's predecessor, and ends its transaction
         await self._attempt.listener.confirm()
 
     async def write(self, batch: Batch) -> None:

@@ -80,8 +80,8 @@ class WorkerSettings(ClientSettings):
     of_offset_storage: dict[str, str] = setting("Its other settings.", default={}, name="offset.storage")
     offset_flush_interval_ms: int = setting("How often tasks commit offsets.", default=60_000, minimum=1)
     offset_flush_timeout_ms: int = setting("How long a task waits for a commit.", default=5000, minimum=1)
-    exactly_once_source_support: Literal["disabled", "preparing", "enabled"] = setting(
-        "Whether sources write records and offsets in transactions.", default="disabled"
+    exactly_once_source_support: Literal["auto", "disabled", "preparing", "enabled"] = setting(
+        "Whether sources write records and offsets in transactions. With auto, each does if it can.", default="auto"
     )
 
     topic_creation_enable: bool = setting("Whether sources may create topics by `topic.creation.*`.", default=True)
@@ -101,6 +101,24 @@ class WorkerSettings(ClientSettings):
     )
     restart_backoff_max_ms: int = setting(
         "The longest wait before a restart.", default=60_000, minimum=1, name="barnabas.connect.restart.backoff.max.ms"
+    )
+
+    compares: bool = setting(
+        "Whether the worker compares the tables of mirroring sinks with their sources, and has them repaired.",
+        default=True,
+        name="barnabas.connect.compare.enable",
+    )
+    compare_interval_ms: int = setting(
+        "How long a table that is in sync waits for its next comparison.",
+        default=86_400_000,
+        minimum=1,
+        name="barnabas.connect.compare.interval.ms",
+    )
+    compare_rows_per_second: int = setting(
+        "How many rows these comparisons may read, from sources and copies together.",
+        default=10_000,
+        minimum=1,
+        name="barnabas.connect.compare.rows.per.second",
     )
 
     allowed_paths: list[str] = setting("The files and folders that connectors may use.", default=[], name=ALLOWED_PATHS)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, nullcontext
+import dataclasses
+from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from math import inf
 from typing import Any, Final
 
@@ -11,11 +12,13 @@ import trio
 
 from barnabas.client.admin.admin import Admin
 from barnabas.client.background import Background
+from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import OffsetSpec, required_offsets
 from barnabas.connect.api import FatalError, Offsets, RetriableError, Source
 from barnabas.connect.api.signals import SignalledSource
 from barnabas.connect.changes.events import is_change_event
+from barnabas.connect.clients.settings import CodecProducer
 from barnabas.connect.data import SourceRecord
 from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.common_settings import SourceSettings
@@ -30,6 +33,7 @@ from barnabas.connect.runtime.delivery import (
     Written,
     transaction_interval,
 )
+from barnabas.connect.runtime.guarantee import is_refusal, obstacle
 from barnabas.connect.runtime.keys import KeySchemas
 from barnabas.connect.runtime.offsets.offset_copier import OffsetCopier
 from barnabas.connect.runtime.offsets.table import OffsetStore, WriteOffsets, check_flat, lasting
@@ -56,11 +60,10 @@ async def run_source(
     attempt: Attempt, settings: SourceSettings, store: OffsetStore, secondary: OffsetStore | None
 ) -> None:
     """Run the task until it is to stop. Offsets that are in the `store` go to the `secondary` store a little later."""
-    plan, once = attempt.plan, attempt.worker.exactly_once
-    identity = transactional_id(attempt.worker.group_id, plan.name, attempt.number) if once else None
+    plan = attempt.plan
     async with (
         attempt.cluster(plan.producer, "producer") as cluster,
-        plan.producer.producer(cluster, identity, transaction_interval(attempt, settings)) as producer,
+        _producer_of(attempt, settings, cluster) as (producer, once, caveat),
         _writer_of(store) as write_offsets,
         nullcontext() if secondary is None else _writer_of(secondary) as write_secondary,
         Background() as nursery,
@@ -68,7 +71,7 @@ async def run_source(
         delivery: Delivery
         if once:
             assert isinstance(store, TopicStore)
-            delivery = ExactlyOnce(attempt, producer, store, settings)
+            delivery = ExactlyOnce(attempt, producer, store, once)
         else:
             delivery = AtLeastOnce(attempt, producer, write_offsets)
         await delivery.open(nursery)
@@ -78,7 +81,7 @@ async def run_source(
             attempt.plugin.inherit(others)
         if plan.sends_messages:
             attempt.plugin.sends_messages = True
-        defines_transactions = once and settings.transaction_boundary == "connector"
+        defines_transactions = once is not None and once.transaction_boundary == "connector"
         context = SourceTaskContext(attempt.surroundings(), defines_transactions=defines_transactions)
         attempt.adopt(context)
         copier = None if write_secondary is None else OffsetCopier(attempt, write_secondary)
@@ -90,9 +93,34 @@ async def run_source(
         if await attempt.insist(attempt.plugin.start, offsets):
             if plan.signals is not None:
                 nursery.start_soon(SignalReader(attempt, plan.signals, attempt.plugin.inbox).run)
-            await SourceLoop(attempt, context, delivery, offsets).run()
+            await SourceLoop(attempt, context, delivery, offsets, caveat).run()
         if copier is not None:
             await copier.copy()
+
+
+@asynccontextmanager
+async def _producer_of(
+    attempt: Attempt, settings: SourceSettings, cluster: Cluster
+) -> AsyncIterator[tuple[CodecProducer, SourceSettings | None, str]]:
+    """With the settings of its first transaction, which has begun. Or else with what the status says of their lack."""
+    plan, is_auto = attempt.plan, attempt.worker.exactly_once_source_support == "auto"
+    why = obstacle(attempt, settings) if is_auto else ""
+    if attempt.worker.exactly_once or (is_auto and not why):
+        settings = dataclasses.replace(settings, transaction_boundary="poll") if is_auto else settings
+        identity = transactional_id(attempt.worker.group_id, plan.name, attempt.number)
+        async with plan.producer.producer(cluster, identity, transaction_interval(attempt, settings)) as producer:
+            try:
+                await producer.begin_transaction()  # fences the task's predecessor, and ends its transaction
+            except ClientError as error:
+                if not (is_auto and is_refusal(error)):
+                    raise
+                why = f"the cluster refuses the transactional id {identity} ({error})"
+                attempt.warn("a source writes at least once, because it gets no transactions", error)
+            else:
+                yield producer, settings, ""
+                return
+    async with plan.producer.producer(cluster) as producer:
+        yield producer, None, why and f"A crash can repeat records, because {why}."
 
 
 def _writer_of(store: OffsetStore) -> AbstractAsyncContextManager[WriteOffsets]:
@@ -114,7 +142,10 @@ async def _has_records(admin: Admin, topic: str) -> bool:
 
 
 class SourceLoop:
-    def __init__(self, attempt: Attempt, context: SourceTaskContext, delivery: Delivery, stored: Offsets) -> None:
+    def __init__(
+        self, attempt: Attempt, context: SourceTaskContext, delivery: Delivery, stored: Offsets, caveat: str
+    ) -> None:
+        self._caveat: Final = caveat
         self._attempt: Final = attempt
         self._source: Final[Source[Any]] = attempt.plugin
         self._context: Final = context
@@ -148,6 +179,8 @@ class SourceLoop:
 
     async def _turn(self) -> None:
         attempt, delivery, control = self._attempt, self._delivery, self._attempt.control
+        note = getattr(self._source, "status_note", "")
+        attempt.statistics.note = attempt.secrets.scrubbed(f"{note} {self._caveat}".strip()) if note else self._caveat
         attempt.show("PAUSED" if control.paused else "RUNNING")
         await delivery.tend()
         await self._tell_news()

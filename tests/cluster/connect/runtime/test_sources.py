@@ -12,8 +12,10 @@ import trio
 
 from barnabas.client import Admin, Producer
 from barnabas.client.config_kinds import TOPIC
+from barnabas.client.errors import BrokerError
 from barnabas.connect import ConnectError, FatalError, Header, RetriableError, Settings, Source, SourceRecord
 from barnabas.connect.runtime.offsets import topic as offsets_topic
+from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.testing.ports import free_base_port
 from tests.support.client.suite import new_topic
@@ -485,3 +487,27 @@ async def test_a_source_is_shown_as_failed_while_it_is_held_back(bootstrap, conf
         await until(lambda: task.state == "FAILED" and "keeps trying: down" in task.trace)
         is_up.set()
         await until(lambda: (task.state, task.trace) == ("RUNNING", None))
+
+
+async def test_a_crash_repeats_no_record_by_default(bootstrap, name, config):
+    async with make_worker(bootstrap, [Counter], distributed(name)) as worker:
+        async with running(worker, config | {"last": "3"}, crash=True):
+            await values_of(bootstrap, config["topic"], 3)
+        async with running(worker, config) as task:
+            await values_of(bootstrap, config["topic"], 5)
+    assert (await values_of(bootstrap, config["topic"]), task.heard.traces) == (numbers(5), [])
+
+
+@pytest.mark.parametrize("why", ["standalone", "errors.tolerance", "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"])
+async def test_a_source_without_transactions_runs_and_says_why(bootstrap, name, config, monkeypatch, why):
+    async def refuse(_):
+        raise BrokerError(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, "the coordinator")
+
+    monkeypatch.setattr(Producer, "begin_transaction", refuse)
+    config |= {"errors.tolerance": "all"} if why == "errors.tolerance" else {}
+    async with (
+        make_worker(bootstrap, [Counter], {} if why == "standalone" else distributed(name)) as worker,
+        running(worker, config) as task,
+    ):
+        assert await values_of(bootstrap, config["topic"], 5) == numbers(5)
+    assert (task.heard.states, [why in each for each in task.heard.traces]) == (["RUNNING"], [True])
