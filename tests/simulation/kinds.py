@@ -73,6 +73,12 @@ def _connect(seed, _trace, **length):
     run_workers(seed, **length)
 
 
+def _comparisons(seed, _trace):
+    from tests.simulation.connect.comparisons import run_seed
+
+    return run_seed(seed)
+
+
 def _sql(seed, trace, **length):
     from tests.simulation.sql.story import run_servers
 
@@ -140,6 +146,7 @@ KINDS: Final = {
     "delays": Kind(50, _delays),
     "streams": Kind(50, _streams, takes_seconds=True),
     "connect": Kind(20, _connect, takes_seconds=True),
+    "comparisons": Kind(200, _comparisons),
     "sql": Kind(10, _sql, takes_seconds=True),
     "power": Kind(20, _power),
     "durability": Kind(40, _durability),

@@ -20,6 +20,7 @@ class State(TypedDict):
     trace: NotRequired[str | None]
     table_counts: NotRequired[dict[str, int]]
     tables: NotRequired[list[Table]]
+    last_equal: NotRequired[dict[str, int]]
 
 
 class Status(TypedDict):

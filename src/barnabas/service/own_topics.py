@@ -24,6 +24,7 @@ _FORMS: Final = tuple(
         (rb"commit-|tasks-fencing-", rb'\{"(?:tasks|task-count)":\d+\}$'),
         (rb"target-state-|restart-connector-", rb'\{.*"(?:state\.v2|only-failed)"'),
         (rb"status-(?:connector|task|topic)-", rb'\{.*"(?:worker_id|discoverTimestamp)"'),
+        (rb'status-table-\["', rb'\{.*"turn"'),
     )
 )
 """How keys and their values begin."""

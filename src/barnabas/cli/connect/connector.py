@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -146,6 +147,11 @@ def _show_tables(tasks: list[Any]) -> None:
         if counts := [f"{count} {state}" for state, count in task.get("table_counts", {}).items() if count]:
             whose = f" of task {task['id']}" if len(tasks) > 1 else ""
             typer.echo(on_one_line(f"Tables{whose}: {', '.join(counts)}."))
+    if times := {table: at for task in tasks for table, at in task.get("last_equal", {}).items()}:
+        rows = [
+            (table, f"{datetime.fromtimestamp(at / 1000, UTC):%Y-%m-%d %H:%M:%S} UTC") for table, at in times.items()
+        ]
+        show_table(("TABLE", "LAST FOUND EQUAL"), sorted(rows))
     for each in {each["table"]: each for task in tasks for each in task.get("tables", ())}.values():
         typer.echo(on_one_line(f"{each['table']} is {each['state']}: {each['reason']}"))
         if each["command"]:

@@ -1,4 +1,4 @@
-"""What `barnabas connector verify` needs of a source and of a sink. No error's text may quote a row."""
+"""What a comparison needs of a source and of a sink. No error's text may quote a row."""
 
 from __future__ import annotations
 
@@ -40,6 +40,18 @@ class Originals(Protocol):
 
     def chunks(self, table: str) -> Iterator[list[SourceRecord]]:
         """The events of a snapshot."""
+        ...
+
+    def condition(self, record: SourceRecord) -> str | None:
+        """The filter of a snapshot that sends this row of the last chunk again. None if its key is not that plain."""
+        ...
+
+    def repair_limit(self, table: str) -> int | None:
+        """The most rows that a repair may have the source send. None if the settings allow none."""
+        ...
+
+    def why_partial(self, table: str) -> str:
+        """Empty unless the settings leave rows or changes out, so that a copy differs on purpose."""
         ...
 
     def has_sent_all(self, offsets: Offsets) -> bool:

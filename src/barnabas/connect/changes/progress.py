@@ -1,7 +1,8 @@
 """Establishes whether a sink has got all events of a captured topic. Pure.
 
-A table is in sync if the sink has seen a whole snapshot, and the log's start has not passed its position since. The
-worker finds that out from the headers, before any converter or transform, and for any sink.
+It has if it has seen a whole snapshot, and the log's start has not passed its position since. The worker finds that out
+from the headers, before any converter or transform, and for any sink. Whether the table is in sync is for a comparison
+to say, but this also repairs the tables that cannot be compared.
 
 Each partition has a `Progress`, which is committed with its offset. So it outlives a restart, and each task can read
 those of the other tasks' partitions. A snapshot is whole when the group has committed the offsets that the topic had
@@ -80,6 +81,10 @@ class Progress(Struct, frozen=True, omit_defaults=True):
     """The offsets have jumped further than a transaction's marker explains."""
     is_doubted: bool = False
     """An event relied on an earlier one, which may have been in such a hole. Only compaction makes that a loss."""
+    adopted_at: int | None = None
+    """The offset that the sink has found committed without a `Progress`, as after a user has set it."""
+    is_late: bool = False
+    """The topic has got the partition after the sink began. Its first event shows that keys have moved."""
 
     @staticmethod
     def first(start: int, now: int) -> Progress:

@@ -12,13 +12,16 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from barnabas.connect.api import setting
-from barnabas.connect.api.tables import STATES, TableState
+from barnabas.connect.api import TopicPartition, setting
+from barnabas.connect.api.tables import STATES, Doubt, TableState
 from barnabas.connect.changes.headers import LatestSnapshot, snapshot_command
-from barnabas.connect.changes.target_table_state import TIMEOUT, TargetTableState
+from barnabas.connect.changes.target_table_state import TIMEOUT, Policy, TargetTableState
 
 IN_SYNC: Final = TableState("in sync")
 UNREGISTERED: Final = "the sink cannot register as a writer, so the repair of another sink's copy may remove its rows"
+BEHIND: Final = "the target lacks events that the sink has written"
+REPLACED: Final = "the target is not the table that the sink has written to"
+EMPTY: Final = "the target is missing or empty"
 _SET: Final = "barnabas connector alter SINK --set stale.rows={}"
 _STALE: Final = "it may have rows that the source has lost"
 
@@ -26,7 +29,7 @@ _STALE: Final = "it may have rows that the source has lost"
 def stale_rows_setting(group: str) -> Any:
     return setting(
         "What becomes of the rows that a new snapshot of the source lacks. "
-        "With auto, they are removed if the sink has written all rows of the table.",
+        "With auto, those are removed that the sink has written.",
         default="auto",
         group=group,
     )
@@ -104,8 +107,13 @@ class StallTimer:
 
 
 class TargetTableStates:
-    def __init__(self, connector: str) -> None:
+    def __init__(self, connector: str, policy: Policy = "auto") -> None:
         self._connector: Final = connector
+        self._policy: Final = policy
+        self._archives: AbstractSet[str] = frozenset()
+        self.expected: Final[dict[TopicPartition, int]] = {}
+        """The group's offsets when the partitions were opened."""
+        self.doubts: Mapping[str, Doubt] = {}
         self._tables: Final[dict[str, set[str]]] = {}
         """By topic."""
         self._reopened: Final[dict[str, set[str]]] = {}
@@ -122,6 +130,9 @@ class TargetTableStates:
     def tables_of(self, topic: str) -> Collection[str]:
         return self._tables.get(topic, set()) - self._reopened.get(topic, set())
 
+    def all_tables_of(self, topic: str) -> Collection[str]:
+        return tuple(self._tables.get(topic, ()))
+
     def route(self, topic: str, table: str, *, is_written: bool = True) -> None:
         if is_written:
             self._reopened.get(topic, set()).discard(table)
@@ -132,10 +143,25 @@ class TargetTableStates:
             self._tables[topic].add(table)
             self._show()
 
+    def expect(self, offsets: Mapping[TopicPartition, int]) -> None:
+        self.expected.update(offsets)
+
+    def doubt(self, table: str, doubt: Doubt) -> None:
+        if self.doubts.get(table) != doubt:
+            self.doubts = {**self.doubts, table: doubt}
+        if table not in self._states:  # it may be gone, together with its state
+            self._states[table] = IN_SYNC
+            self._show()
+
+    def keeps_rows(self, table: str) -> bool:
+        return self._policy == "keep" or (self._policy == "auto" and table in self._archives)
+
     def set(self, table: str, table_state: TargetTableState) -> None:
+        if table_state.is_archive != (table in self._archives):
+            self._archives ^= {table}
         if state := state_of(table_state):
             state = replace(state, command=state.command.replace(" SINK", f" {quote(self._connector)}"))
-        if self._states.get(table) != state:
+        if table not in self._states or self._states[table] != state:
             self._states[table] = state
             self._show()
 
@@ -192,8 +218,21 @@ class TargetTableSink:
     def table_states(self) -> Mapping[str, TableState]:
         return self._states.shown
 
+    @property
+    def doubts(self) -> Mapping[str, Doubt]:
+        return self._states.doubts
+
+    def keeps_rows(self, table: str) -> bool:
+        return self._states.keeps_rows(table)
+
+    def expect(self, offsets: Mapping[TopicPartition, int]) -> None:
+        self._states.expect(offsets)
+
     def tables_of(self, topic: str) -> Collection[str]:
         return self._states.tables_of(topic)
+
+    def all_tables_of(self, topic: str) -> Collection[str]:
+        return self._states.all_tables_of(topic)
 
     def learn(self, topic: str, state: TableState | None, whole: Sequence[LatestSnapshot]) -> None:
         self._states.learn(topic, state, whole)

@@ -14,6 +14,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
 from barnabas.connect.api import ConnectError, SettingError
 from barnabas.connect.herder import decisions
+from barnabas.connect.herder.comparer import Comparer, hurry, record_verdicts
 from barnabas.connect.herder.config_records import Config, LoggerLevel, Record, Restart, Target
 from barnabas.connect.herder.config_state import ConfigState, Connector
 from barnabas.connect.herder.config_store import ConfigStore
@@ -27,7 +28,10 @@ from barnabas.connect.herder.runs import Parts
 from barnabas.connect.herder.settings import HerderSettings
 from barnabas.connect.herder.status_board import StatusBoard
 from barnabas.connect.herder.statuses import Status
+from barnabas.connect.herder.table_claims import TableClaims
 from barnabas.connect.runtime.offsets.requests import sink_offsets
+from barnabas.connect.runtime.verify.comparison import Verdict
+from barnabas.connect.runtime.verify.verification import Tell, Verification
 from barnabas.connect.runtime.worker import Worker
 from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
@@ -50,6 +54,7 @@ class Herder:
     def __init__(self, parts: Parts, settings: HerderSettings, cluster_id: str | None, witness: Witness | None) -> None:
         self.worker: Final = parts.worker
         self.group: Final = parts.group
+        self.claims: Final = parts.claims
         self.settings: Final = settings
         self.cluster_id: Final = cluster_id
         self.loggers: Final = Loggers()
@@ -82,6 +87,7 @@ class Herder:
         self._configs.on_record = self._obey
         nursery.start_soon(self._runner.run)
         nursery.start_soon(self._parts.board.publish)
+        nursery.start_soon(Comparer(self._parts).run)
         nursery.start_soon(self.group.take_part, self._runner.settle)
         await self.wait_until_member()
 
@@ -158,6 +164,17 @@ class Herder:
             return offsets
         seen = await rights.topics(AclOperation.DESCRIBE, (each["partition"]["kafka_topic"] for each in offsets))
         return [each for each in offsets if each["partition"]["kafka_topic"] in seen]
+
+    async def verify(
+        self, sink: str, verification: Verification, tables: Sequence[str], most_keys: int, tell: Tell
+    ) -> list[Verdict]:
+        """Runs a comparison that a user has asked for. Its results count for the tables' states."""
+        copies = self.claims.copies(sink)
+        turns = {it: self.claims.standing(sink, it).hearing(copy.claim).turn for it, copy in copies.items()}
+        verdicts = await verification.run(tables, most_keys, tell, self.claims.is_running, partial(hurry, self._parts))
+        harms = verification.harms({table for table, copy in copies.items() if copy.keeps_rows})
+        await record_verdicts(self._parts, sink, turns, verdicts, harms)
+        return verdicts
 
     # Changes
 
@@ -306,7 +323,8 @@ def _parts_of(
         statuses = TopicLog(cluster, settings.status_topic())
         group = Distributed(cluster, membership, worker_id, configs, changes)
     board = StatusBoard(statuses, worker_id, configs.state, group, changes, tracks_topics=settings.tracks_topics)
-    return Parts(worker, configs, group, board, changes), witness
+    claims = TableClaims(configs.state, board.statuses, worker.kind, compares=worker.settings.compares)
+    return Parts(worker, configs, group, board, changes, claims), witness
 
 
 def _invalid(errors: Sequence[SettingError]) -> BadRequest:

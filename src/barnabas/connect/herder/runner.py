@@ -6,6 +6,7 @@ from typing import Final
 
 import trio
 
+from barnabas.connect.api.signals import STORE_OFFSETS
 from barnabas.connect.herder.config_records import ConnectorConfig, Record, Restart, Signal, TargetState
 from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.runs import ConnectorRun, Parts, TaskRun
@@ -41,8 +42,11 @@ class Runner:
         match record.value:
             case ConnectorConfig() | TargetState() if run := self._runs.get(Job(record.name)):
                 run.restart()
-            case Signal(message) if isinstance(first := self._runs.get(Job(record.name, 0)), TaskRun):
-                first.signal(message)
+            case Signal(message):
+                for job, run in self._runs.items():
+                    is_meant = job.connector == record.name and (job.task == 0 or message == STORE_OFFSETS)
+                    if is_meant and isinstance(run, TaskRun):
+                        run.signal(message)
             case Restart() as request:
                 for job, run in self._runs.items():
                     status = self._parts.board.own.get(job)

@@ -19,7 +19,7 @@ import trio
 
 from barnabas.client.errors import ClientError
 from barnabas.connect.api import FatalError
-from barnabas.connect.api.tables import TableSummary
+from barnabas.connect.api.tables import TableState, TableSummary
 from barnabas.connect.herder import decisions
 from barnabas.connect.herder.config_records import Record, Restart, Signal, Target
 from barnabas.connect.herder.config_state import Tasks
@@ -28,8 +28,8 @@ from barnabas.connect.herder.groups import Group
 from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.status_board import StatusBoard
 from barnabas.connect.herder.statuses import State
+from barnabas.connect.herder.table_claims import TableClaims, may_signal
 from barnabas.connect.runtime.attempt import CaptureSource
-from barnabas.connect.runtime.plan import owner_of
 from barnabas.connect.runtime.task import Listener
 from barnabas.connect.runtime.worker import Worker
 from barnabas.runtime.logging import get_logger
@@ -47,6 +47,7 @@ class Parts:
     group: Group
     board: StatusBoard
     changes: Changes
+    claims: TableClaims
 
     def holds(self, job: Job) -> bool:
         assignment = self.group.assignment
@@ -61,7 +62,7 @@ class Parts:
 
     def awaits_fencing(self, name: str) -> bool:
         state = self.configs.state
-        if self.worker.settings.exactly_once_source_support == "disabled" or name not in state.unfenced:
+        if not self.worker.settings.fences_tasks or name not in state.unfenced:
             return False
         return self.worker.kind(state.connectors[name].config) == "source"
 
@@ -198,6 +199,12 @@ class TaskRun(Listener):
         if self.is_wanted:
             self._parts.board.report_tables(self._job, summary)
 
+    def table_state(self, table: str, own: TableState) -> TableState:
+        return self._parts.claims.state(self._job.connector, table, own)
+
+    def last_equal(self, table: str) -> int:
+        return self._parts.claims.standing(self._job.connector, table).equal_at
+
     def topic_used(self, topic: str) -> None:
         if self.is_wanted:
             self._parts.board.report_topic(self._job, topic)
@@ -215,12 +222,7 @@ class TaskRun(Listener):
         await self._parts.configs.write(lambda _: [Record(name, Signal(message))] if self._may_signal(name) else [])
 
     def _may_signal(self, name: str) -> bool:
-        """As over the REST API, only a source's owner or an administrator may."""
-        connectors = self._parts.configs.state.connectors
-        if name not in connectors or self._job.connector not in connectors:
-            return False
-        own, other = (owner_of(connectors[each].config) for each in (self._job.connector, name))
-        return own is None or (other is not None and own.name == other.name)
+        return may_signal(self._parts.configs.state, self._job.connector, name)
 
     def split_requested(self) -> None:
         self._wants_split.set()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
 import trio
@@ -15,7 +15,17 @@ from barnabas.connect.api.tables import TableSummary
 from barnabas.connect.herder.config_state import ConfigState
 from barnabas.connect.herder.groups import Group
 from barnabas.connect.herder.jobs import Job
-from barnabas.connect.herder.statuses import Pair, State, Status, Statuses, status_record, topic_forgotten, topic_used
+from barnabas.connect.herder.statuses import (
+    Pair,
+    State,
+    Status,
+    Statuses,
+    standing_record,
+    status_record,
+    topic_forgotten,
+    topic_used,
+)
+from barnabas.connect.runtime.verify.standing import Standing
 from barnabas.runtime.logging import get_logger
 from barnabas.service.changes import Changes
 from barnabas.service.topic_log import Log
@@ -45,6 +55,7 @@ class StatusBoard:
         self._new_topics: Final[dict[str, set[Job]]] = {}
         self._is_writing = False
         self._written: Final = Changes()
+        self._updating: Final = trio.Lock()
 
     async def follow(self, task_status: trio.TaskStatus[None]) -> None:
         await self._log.follow(self._replay, task_status)
@@ -80,6 +91,13 @@ class StatusBoard:
     async def forget_topics(self, connector: str) -> None:
         await self._log.catch_up()
         await self._log.append([topic_forgotten(topic, connector) for topic in self.statuses.topics.get(connector, ())])
+
+    async def update_standings(self, sink: str, decide: Callable[[], Mapping[str, Standing]]) -> None:
+        """Raises ClientError. If two workers write at once, the loser's doubts are heard again."""
+        async with self._updating:
+            known = self.statuses.standings.get(sink, {})
+            if pairs := [standing_record(sink, table, it) for table, it in decide().items() if it != known.get(table)]:
+                await self._log.append(pairs)
 
     async def publish(self) -> None:
         """Run until cancelled."""
@@ -125,6 +143,8 @@ class StatusBoard:
             yield from (status_record(job, None) for job in self.statuses.jobs if not self._configs.has(job))
             for connector in sorted(self.statuses.topics.keys() - self._configs.connectors.keys()):
                 yield from (topic_forgotten(topic, connector) for topic in sorted(self.statuses.topics[connector]))
+            for sink in sorted(self.statuses.standings.keys() - self._configs.connectors.keys()):
+                yield from (standing_record(sink, table, None) for table in sorted(self.statuses.standings[sink]))
 
     def _replay(self, key: bytes | None, value: bytes | None, offset: int) -> None:
         self.statuses.replay(key, value)

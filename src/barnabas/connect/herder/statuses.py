@@ -12,6 +12,7 @@ import msgspec
 
 from barnabas.connect.api.tables import TableSummary
 from barnabas.connect.herder.jobs import Job
+from barnabas.connect.runtime.verify.standing import Standing
 
 State: TypeAlias = Literal["UNASSIGNED", "RUNNING", "PAUSED", "STOPPED", "FAILED", "RESTARTING"]
 Pair: TypeAlias = tuple[bytes, bytes | None]
@@ -20,6 +21,8 @@ Pair: TypeAlias = tuple[bytes, bytes | None]
 _CONNECTOR: Final = "status-connector-"
 _TASK: Final = "status-task-"
 _TOPIC: Final = "status-topic-"
+_TABLE: Final = "status-table-"
+"""Workers that do not compare, such as Java's, skip these records."""
 _OF_CONNECTOR: Final = ":connector-"
 
 
@@ -39,10 +42,18 @@ class Statuses:
         self.jobs: Final[dict[Job, Status]] = {}
         self.topics: Final[dict[str, set[str]]] = {}
         """The topics that each connector has used."""
+        self.standings: Final[dict[str, dict[str, Standing]]] = {}
+        """By sink and table."""
+        self.version = 0
+        """It rises whenever `jobs` or `topics` may have changed."""
 
     def replay(self, key: bytes | None, value: bytes | None) -> None:
         """Raises ValueError for a record that makes no sense, and then changes nothing."""
         text = (key or b"").decode()
+        if text.startswith(_TABLE):
+            self._replay_standing(*msgspec.json.decode(text.removeprefix(_TABLE), type=tuple[str, str]), value)
+            return
+        self.version += 1
         if text.startswith(_CONNECTOR):
             self._replay_status(Job(text.removeprefix(_CONNECTOR)), value)
         elif text.startswith(_TASK):
@@ -56,6 +67,13 @@ class Statuses:
         else:
             raise ValueError("its key is of no known kind")
 
+    def _replay_standing(self, sink: str, table: str, value: bytes | None) -> None:
+        if value is not None:
+            standing = msgspec.json.decode(value, type=Standing)
+            self.standings.setdefault(sink, {})[table] = standing
+        elif self.standings.get(sink, {}).pop(table, None) and not self.standings[sink]:
+            del self.standings[sink]
+
     def _replay_status(self, job: Job, value: bytes | None) -> None:
         if value is None:
             self.jobs.pop(job, None)
@@ -67,6 +85,10 @@ def status_record(job: Job, status: Status | None) -> Pair:
     """None removes the job's status."""
     key = f"{_TASK if job.is_task else _CONNECTOR}{job}".encode()
     return key, None if status is None else msgspec.json.encode(status)
+
+
+def standing_record(sink: str, table: str, standing: Standing | None) -> Pair:
+    return _TABLE.encode() + msgspec.json.encode([sink, table]), standing and msgspec.json.encode(standing)
 
 
 def topic_used(topic: str, job: Job, now_ms: int) -> Pair:

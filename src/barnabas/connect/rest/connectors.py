@@ -139,7 +139,7 @@ async def show_task_status(call: Call) -> RestResponse:
     await _state(call)
     if (status := call.herder.status_of(job)) is None:
         raise NotFound(f"No status found for task {job}")
-    return RestResponse(200, _job_status(job, status))
+    return RestResponse(200, _job_status(call.herder, job, status))
 
 
 async def change_target(target: Target, call: Call) -> RestResponse:
@@ -185,14 +185,14 @@ def _status(call: Call, name: str, restart: Restart | None = None) -> Json:
     unassigned = Status(state="UNASSIGNED", worker_id="", generation=-1)
     return {
         "name": name,
-        "connector": _job_status(itself, herder.status_of(itself) or unassigned, restart),
-        "tasks": [_job_status(job, status, restart) for job in tasks if (status := herder.status_of(job))],
+        "connector": _job_status(herder, itself, herder.status_of(itself) or unassigned, restart),
+        "tasks": [_job_status(herder, job, status, restart) for job in tasks if (status := herder.status_of(job))],
         "type": herder.worker.kind(state.connectors[name].config),
         **({"owner": owner and owner.name} if owner or call.caller.is_kafka_user else {}),
     }
 
 
-def _job_status(job: Job, status: Status, restart: Restart | None = None) -> Json:
+def _job_status(herder: Herder, job: Job, status: Status, restart: Restart | None = None) -> Json:
     restarts = restart is not None and restart.covers(job, has_failed=status.state == "FAILED")
     return {
         **({"id": job.task} if job.is_task else {}),
@@ -200,13 +200,15 @@ def _job_status(job: Job, status: Status, restart: Restart | None = None) -> Jso
         "worker_id": status.worker_id,
         **({"trace": status.trace} if status.trace else {}),
         "version": status.version,
-        **(_table_states(status.tables) if isinstance(status.tables, TableSummary) else {}),
+        **(_table_states(herder, job, status.tables) if isinstance(status.tables, TableSummary) else {}),
     }
 
 
-def _table_states(summary: TableSummary) -> Json:
-    tables = [{"table": name, **asdict(each)} for name, each in summary.tables.items()]
-    return {"table_counts": summary.counts, "tables": tables}
+def _table_states(herder: Herder, job: Job, summary: TableSummary) -> Json:
+    shown = herder.claims.shown(job.connector, summary)
+    tables = [{"table": name, **asdict(each)} for name, each in shown.tables.items()]
+    times = {"last_equal": shown.last_equal} if shown.last_equal else {}
+    return {"table_counts": shown.counts, "tables": tables, **times}
 
 
 # Topics and offsets

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from functools import partial
 from typing import Annotated, Final
 
 import msgspec
@@ -64,7 +63,7 @@ async def verify(call: Call) -> RestResponse:
         names, last = [call.name, *verification.sources], dict[str, object]()
         before = list(_troubles(herder, names))
         try:
-            verdicts = await verification.run(request.tables, request.max_keys, tell, partial(_is_running, herder))
+            verdicts = await herder.verify(call.name, verification, request.tables, request.max_keys, tell)
         except Exception as error:  # noqa: BLE001 - the response shows it
             last["error"] = scrubbed(str(error) or type(error).__name__)
             _log.warning("a comparison has failed", connector=call.name, reason=last["error"])
@@ -95,14 +94,6 @@ def _feeders(herder: Herder, sink: str) -> list[str]:
     return [name for name in sources if not topics.isdisjoint(herder.topics_of(name))]
 
 
-def _is_running(herder: Herder, name: str) -> bool:
-    """A task that is moving to another worker counts."""
-    state = herder.known_state
-    if name not in state.connectors or state.target_of(name) != "STARTED":
-        return False
-    return all(status.state != "FAILED" for status in filter(None, map(herder.status_of, state.jobs_of(name))))
-
-
 def _troubles(herder: Herder, names: list[str]) -> Iterator[tuple[str, str, TableState]]:
     for name in (each for each in names if each in herder.known_state.connectors):
         for status in filter(None, map(herder.status_of, herder.known_state.jobs_of(name))):
@@ -117,7 +108,7 @@ def _doubt(verdict: Verdict, herder: Herder, sink: str, troubles: list[tuple[str
     states = {state.state for connector, table, state in troubles if (connector, table) in own}
     if verdict.state == "different" and "copying" in states:
         verdict.give_up("it is being copied; try again when its state is in sync")
-    elif verdict.state == "equal" and verdict.in_flight and ("waiting" in states or not _is_running(herder, sink)):
+    elif verdict.state == "equal" and verdict.in_flight and ("waiting" in states or not herder.claims.is_running(sink)):
         verdict.give_up(f"{verdict.in_flight} rows wait for {sink}, which does not take them; see its status")
 
 

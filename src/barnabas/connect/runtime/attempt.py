@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from math import inf
@@ -16,7 +16,7 @@ from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.connect.api import ConnectError, FatalError, RetriableError
-from barnabas.connect.api.tables import TableSummary
+from barnabas.connect.api.tables import Facts, TableState, TableSummary
 from barnabas.connect.changes.headers import CapturedTable
 from barnabas.connect.clients.settings import ClientSettings
 from barnabas.connect.runtime.contexts import Surroundings, TaskContext
@@ -54,6 +54,14 @@ class Listener:
     def tables_changed(self, summary: TableSummary | None) -> None:
         """The states of the task's tables are new."""
 
+    def table_state(self, table: str, own: TableState) -> TableState:
+        """The state that the status shows for a table of which the task says this."""
+        return own
+
+    def last_equal(self, table: str) -> int:
+        """When a comparison last found it equal, in milliseconds since 1970. 0 if never."""
+        return 0
+
     def state_changed(self, state: State, trace: str | None) -> None:
         """`trace` says why the task has failed, without secrets."""
 
@@ -87,6 +95,8 @@ class Control:
     def __init__(self) -> None:
         self.paused = False
         self.stopping = False
+        self.is_hurried = False
+        """A comparison waits for the sink's next commit."""
         self.on_stop: Callable[[], None] = lambda: None
         self._woken = False
         self._waits: Final[set[trio.CancelScope]] = set()
@@ -134,6 +144,8 @@ class Attempt(Struct):
     cluster_id: str | None
     context: TaskContext | None = None
     """Set just before the plugin's `start`."""
+    facts: Callable[[], Mapping[str, Facts]] | None = None
+    """Set for a sink that applies changes."""
     asked_to_stop: trio.Event = field(default_factory=trio.Event)
     _retries: int = 0
     _skips_told_at: float = -inf

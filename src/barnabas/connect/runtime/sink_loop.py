@@ -289,6 +289,8 @@ class SinkLoop:
                     self._positions.update(self._keyless.reached(partition, self._consumer.position(*partition)))
         if await self._sync.step():
             self._commit_at = min(self._commit_at, trio.current_time() + _TICK)
+        if self._attempt.control.is_hurried:
+            self._attempt.control.is_hurried, self._commit_at = False, -inf
 
     async def _put(self, batch: _Batch) -> None:
         attempt, conversion = self._attempt, batch.conversion

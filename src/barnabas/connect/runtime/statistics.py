@@ -44,6 +44,8 @@ class Statistics(Struct):
     """The last of them, without secrets."""
     flush_error: str | None = None
     """Why a sink's flush has failed, until one works. A sink that gathers records seems well in between."""
+    note: str = ""
+    """What the status says of a task that runs."""
     tables: Mapping[str, TableState] = {}
 
 
@@ -56,6 +58,10 @@ class Counted(Protocol):
     def state(self) -> str: ...
     @property
     def statistics(self) -> Statistics: ...
+    @property
+    def table_states(self) -> Mapping[str, TableState]: ...
+    @property
+    def last_equal(self) -> Mapping[str, int]: ...
 
 
 def add_metrics(metrics: Metrics, tasks: Collection[Counted]) -> None:
@@ -72,13 +78,24 @@ def add_metrics(metrics: Metrics, tasks: Collection[Counted]) -> None:
     )
     metrics.gauge(
         "barnabas_connect_table_state",
-        "1 for the state of each table that a task captures or copies: in_sync, copying, out_of_sync or waiting.",
+        "1 for the state of each table that a task captures or copies: "
+        "in_sync, comparing, not_compared, copying, out_of_sync or waiting.",
         lambda: {
             (task.connector, str(task.number), table, each.state.replace(" ", "_")): 1
             for task in tasks
-            for table, each in task.statistics.tables.items()
+            for table, each in task.table_states.items()
         },
         (*_LABELS, "table", "state"),
+    )
+    metrics.gauge(
+        "barnabas_connect_table_last_equal_timestamp_seconds",
+        "When a comparison last found a sink's table equal to its source.",
+        lambda: {
+            (task.connector, str(task.number), table): at / 1000
+            for task in tasks
+            for table, at in task.last_equal.items()
+        },
+        (*_LABELS, "table"),
     )
     metrics.gauge(
         "barnabas_connect_task_call_seconds",

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 import uuid
+import zlib
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
@@ -25,7 +26,7 @@ from barnabas.client.offsets import OffsetSpec
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.connect.api import ConnectError, RetriableError, TopicPartition
 from barnabas.connect.api.signals import MISSED_EVENTS, MissedEvents
-from barnabas.connect.api.tables import TableState
+from barnabas.connect.api.tables import Doubt, Facts, TableState
 from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, snapshot_command
 from barnabas.connect.changes.progress import Progress, TopicProgress
 from barnabas.connect.data import DataError
@@ -69,6 +70,10 @@ class AppliesChanges(Protocol):
 
     def tables_of(self, topic: str) -> Collection[str]:
         """Those to which the task has written the topic's events."""
+        ...
+
+    def all_tables_of(self, topic: str) -> Collection[str]:
+        """With those of earlier tasks. The worker calls it in its own thread."""
         ...
 
     def reopen(self, topic: str, tables: Collection[str]) -> object:
@@ -161,6 +166,7 @@ class SyncCheck:
         self._trouble = ""
         """The last error that was logged, so that it is not logged each second."""
         consumer._report_resets(self._record_gap)
+        attempt.facts = self.facts
 
     async def open(self, partitions: Collection[TopicPartition]) -> None:
         """They are still paused. Raises RetriableError."""
@@ -174,16 +180,18 @@ class SyncCheck:
             raise RetriableError(f"the group's offsets cannot be read: {error}") from None
         stored = {partition: Progress.from_metadata(at.metadata) for partition, at in committed.items()}
         trusted = {topic for (topic, _), progress in stored.items() if progress is None}
+        begun = {topic for topic, _ in committed}
         for partition in partitions:
             topic = self._topics[partition[0]]
             if (progress := stored.get(partition)) is not None:
                 topic.own[partition] = self._stored[partition] = progress
                 topic.is_captured = True
             elif partition[0] in trusted:
-                topic.own[partition] = Progress()
+                at = committed.get(partition)
+                topic.own[partition] = Progress(adopted_at=at and at.offset, is_late=at is None)
                 self._trusted.add(partition)
             else:
-                topic.own[partition] = Progress.first(starts[partition], _now())
+                topic.own[partition] = replace(Progress.first(starts[partition], _now()), is_late=partition[0] in begun)
         self._adopt(committed, names)
         for name in names:
             if tables := {it for each in self._topics[name].own.values() for it in each.tables}:
@@ -250,6 +258,35 @@ class SyncCheck:
             if (progress := Progress.from_metadata(at.metadata)) is not None:
                 self._stored[partition] = progress
                 self._trusted.discard(partition)
+
+    def facts(self) -> dict[str, Facts]:
+        """By the sink's table. A topic stands for the tables that the sink cannot name yet."""
+        found: dict[str, Facts] = {}
+        for name, topic in self._topics.items():
+            heard = [it.latest for each in topic.own.values() for it in each.tallies.values()]
+            originals, doubts = {(it.connector, it.table) for it in heard if it.connector}, self._doubts(name, topic)
+            doubts |= {Doubt("it has got a snapshot", str(it.number)) for it in heard}
+            for table in self._sink.all_tables_of(name) or [name]:
+                known = found.get(table) or Facts()
+                found[table] = Facts(
+                    doubts=tuple(sorted(doubts.union(known.doubts))),
+                    topics=tuple(sorted({name, *known.topics})),
+                    originals=tuple(sorted(originals.union(known.originals))),
+                )
+        return found
+
+    def _doubts(self, name: str, topic: _Topic) -> set[Doubt]:
+        """Each is the same for all tasks and after each start, because it comes from the topic or from a commit."""
+        view, doubts = self._consumer.cluster.view, set[Doubt]()
+        if name in view.topics:
+            mark = zlib.crc32(view.topic_id(name) + name.encode())
+            doubts.add(Doubt("its topic has new partitions", f"{mark:x}/{len(view.topics[name].partitions)}"))
+        for (_, number), progress in topic.own.items() if topic.is_captured else ():
+            if progress.is_late and progress.through:
+                doubts.add(Doubt("its keys have moved to a new partition", f"{name}-{number}"))
+            if progress.adopted_at is not None:
+                doubts.add(Doubt("the sink's offsets were set", f"{name}-{number}@{progress.adopted_at}"))
+        return doubts
 
     # The check
 

@@ -8,12 +8,13 @@ from math import inf
 from typing import Final
 
 import trio
+from msgspec.structs import replace
 
 from barnabas.client.background import Background
 from barnabas.client.retries import next_round
 from barnabas.connect.api import FatalError
-from barnabas.connect.api.signals import Inbox, Posted, SignalledSource
-from barnabas.connect.api.tables import ShowsTables, TableState, TableSummary
+from barnabas.connect.api.signals import STORE_OFFSETS, Inbox, Posted, SignalledSource
+from barnabas.connect.api.tables import Facts, KeepsRows, RaisesDoubts, ShowsTables, TableState, TableSummary
 from barnabas.connect.runtime.attempt import Attempt, Control
 from barnabas.connect.runtime.attempt import Listener as Listener
 from barnabas.connect.runtime.attempt import State as State
@@ -55,6 +56,7 @@ class Task:
         self._loop_state: State = self.state
         """What the sink's loop would show."""
         self._secrets = Secrets({}, services.plugins)
+        self._facts: Mapping[str, Facts] = {}
         self._written: set[Permission] = set()
         """It outlives a failure. An idle source would otherwise seem well until its next record."""
 
@@ -78,6 +80,15 @@ class Task:
         finally:
             self._running.discard(self)
 
+    @property
+    def table_states(self) -> Mapping[str, TableState]:
+        """As the status shows them."""
+        return {table: self._listener.table_state(table, own) for table, own in self.statistics.tables.items()}
+
+    @property
+    def last_equal(self) -> Mapping[str, int]:
+        return {table: at for table in self.statistics.tables if (at := self._listener.last_equal(table))}
+
     def pause(self) -> None:
         self._control.paused = True
         self._control.wake()
@@ -88,6 +99,7 @@ class Task:
 
     def signal(self, message: bytes) -> None:
         """A task that is not running misses it."""
+        self._control.is_hurried |= message == STORE_OFFSETS.encode()
         if self._inbox is not None and Posted(message) not in self._inbox.posted.copy():
             self._inbox.posted.append(Posted(message))
 
@@ -193,25 +205,40 @@ class Task:
         while True:
             await trio.sleep_until(next_round(trio.current_time(), pause))
             self._show_health(self._loop_state)
-            self._show_tables(attempt.plugin.table_states if isinstance(attempt.plugin, ShowsTables) else {})
+            self._show_tables(attempt)
 
-    def _show_tables(self, states: Mapping[str, TableState]) -> None:
-        if states is not self.statistics.tables and states != self.statistics.tables:
-            self.statistics.tables = states
-            self._listener.tables_changed(TableSummary.of(states, self._secrets.scrubbed) if states else None)
+    def _show_tables(self, attempt: Attempt) -> None:
+        states = attempt.plugin.table_states if isinstance(attempt.plugin, ShowsTables) else {}
+        facts = _facts_of(attempt, states) if states else {}
+        if states != self.statistics.tables or facts != self._facts:
+            self.statistics.tables, self._facts = states, facts
+            self._listener.tables_changed(TableSummary.of(states, self._secrets.scrubbed, facts) if states else None)
 
     def _show_health(self, state: State) -> None:
         self._loop_state = state
         timeout_seconds = self._services.settings.unhealthy_after_ms / 1000
         trouble = source_trouble if self._is_source else sink_trouble
         why = None if state == "PAUSED" else trouble(self.statistics, trio.current_time(), timeout_seconds)
-        self._show(state if why is None else "FAILED", why)
+        self._show(state if why is None else "FAILED", why or self.statistics.note or None)
 
     def _show(self, state: State, trace: str | None = None) -> None:
         if (state, trace) != (self.state, self.trace):
             self.state, self.trace = state, trace
             _log.info("a task changes its state", connector=self.connector, task=self.number, state=state)
             self._listener.state_changed(state, trace)
+
+
+def _facts_of(attempt: Attempt, states: Mapping[str, TableState]) -> dict[str, Facts]:
+    plugin, found = attempt.plugin, dict[str, Facts]()
+    of_topics = attempt.facts() if attempt.facts else {}
+    doubts = plugin.doubts if isinstance(plugin, RaisesDoubts) else {}
+    keeps_rows = plugin.keeps_rows if isinstance(plugin, KeepsRows) else None
+    for table, state in states.items():
+        if table in of_topics or table in doubts or state.state != "in sync":
+            facts, own = of_topics.get(table) or Facts(), [doubts[table]] if table in doubts else []
+            keeps = keeps_rows is not None and keeps_rows(table)
+            found[table] = replace(facts, state=state.state, doubts=(*own, *facts.doubts), keeps_rows=keeps)
+    return found
 
 
 def _is_fatal(error: BaseException) -> bool:

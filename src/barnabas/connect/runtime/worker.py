@@ -38,7 +38,8 @@ from barnabas.connect.runtime.source_loop import transactional_id
 from barnabas.connect.runtime.statistics import add_metrics
 from barnabas.connect.runtime.task import Listener, Task
 from barnabas.connect.runtime.validation import Validation, validation_of
-from barnabas.connect.runtime.verify.comparison import can_compare
+from barnabas.connect.runtime.verify.backlog import backlog
+from barnabas.connect.runtime.verify.comparison import can_compare, signals_heard
 from barnabas.connect.runtime.verify.verification import Verification
 from barnabas.net.transport import Network
 from barnabas.protocol.errors import ErrorCode
@@ -225,11 +226,23 @@ class Worker:
         tables: list[CapturedTable] | None = await self._ask(plan, "stored_tables", plan.name, offsets)
         return tables
 
-    async def verification(self, sink: Config, sources: Collection[Config]) -> Verification:
+    async def verification(self, sink: Config, sources: Collection[Config], *, is_turn: bool = False) -> Verification:
         """Raises ValueError if these connectors cannot be compared."""
         plans = [await self._plan(each) for each in sources]
+        if is_turn and not all(can_compare(each) and not each.sends_messages for each in plans):
+            raise ValueError("its source does not capture a table of PostgreSQL, MySQL or MariaDB")
         stores = [(each, await self._store(each)) for each in plans if can_compare(each)]
-        return Verification(self._services, await self._plan(sink), stores)
+        return Verification(self._services, await self._plan(sink), stores, is_turn=is_turn)
+
+    async def backlog(self, sink: Config, topics: Collection[str]) -> dict[str, dict[int, range]]:
+        plan = await self._plan(sink)
+        async with self._admin(plan, plan.consumer) as admin:
+            return await backlog(admin, plan.group, topics)
+
+    async def signals_heard(self, source: Config) -> dict[str, bool]:
+        """As of its stored offsets: the ids of the latest signals, and whether it has finished each."""
+        plan = await self._plan(source)
+        return dict(await self._in_thread(signals_heard, plan, await (await self._store(plan)).read(plan.name)))
 
     async def offsets(self, config: Config) -> list[dict[str, Any]]:
         plan = await self._plan(config)

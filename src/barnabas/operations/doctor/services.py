@@ -244,7 +244,7 @@ async def _connect(visit: _Visit) -> str:
             visit.report.findings.append(jobs.failed_connector(name, problem))
         tables = {it.table: it for part in (each.status.tasks if each.status else ()) for it in part.tables}
         for table in tables.values():
-            if table.state != "copying":
+            if table.state in ("out of sync", "waiting"):
                 _report_table(visit, name, table)
     return f"ready, {counted(len(connectors), 'connector')}"
 

@@ -47,6 +47,7 @@ class Servers:
             "offset.flush.interval.ms": 300,
             "barnabas.connect.allowed.paths": folder,
             "barnabas.connect.restart.enable": "false",
+            "barnabas.connect.compare.enable": "false",  # a repair would hide a fault
         }
         (folder / "worker.properties").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
         self._worker = stack.enter_context(contextlib.ExitStack())

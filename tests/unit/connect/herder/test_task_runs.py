@@ -40,7 +40,7 @@ async def test_a_task_stays_down_after_a_change_that_its_worker_has_not_read(nur
     await configs.write(lambda state: decisions.publish_tasks("a", 0, [{}], state))
     group = Alone(configs, changes)
     group.assignment = Assignment(frozenset({job}), configs.state.next_offset)
-    parts = Parts(Worker(WorkerSettings()), configs, group, None, changes)
+    parts = Parts(Worker(WorkerSettings()), configs, group, None, changes, None)
     run = TaskRun(job, parts.runnable_tasks("a"), parts)
     await run.confirm()
 
@@ -56,7 +56,7 @@ async def test_a_task_whose_connector_changed_during_a_pause_does_not_resume_wit
     await nursery.start(configs.follow)
     await configs.write(lambda state: decisions.create("a", {}, None, state))
     await configs.write(lambda state: decisions.publish_tasks("a", 0, [{}], state))
-    parts = Parts(Worker(WorkerSettings()), configs, Alone(configs, changes), None, changes)
+    parts = Parts(Worker(WorkerSettings()), configs, Alone(configs, changes), None, changes, None)
     run = TaskRun(Job("a", 0), configs.state.connectors["a"].tasks, parts)
     for stays_paused in (False, True):
         run.aim_at("PAUSED")

@@ -1,4 +1,4 @@
-"""Reads the source tables of MySQL and MariaDB for `barnabas connector verify`."""
+"""Reads the source tables of MySQL and MariaDB for a comparison."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ from barnabas.connect.connectors.mysql.tables import Tables
 
 class MysqlTables(CapturedTables):
     _dialect: ClassVar[type[MysqlDialect]] = MysqlDialect
+    _quote = "`"
 
     def __init__(self, settings: MysqlSettings, offsets: Offsets) -> None:
         self._envelopes: Final = MysqlEnvelopes(settings, self._dialect(settings), "")

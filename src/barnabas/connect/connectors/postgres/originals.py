@@ -1,4 +1,4 @@
-"""Reads PostgreSQL's source tables for `barnabas connector verify`."""
+"""Reads PostgreSQL's source tables for a comparison."""
 
 from __future__ import annotations
 

@@ -19,6 +19,7 @@ from barnabas.connect.runtime.keys import KeySchemas
 from barnabas.connect.runtime.pipeline import Conversion, Pipeline, runs_of
 from barnabas.connect.runtime.plan import Plan
 from barnabas.connect.runtime.verify.differences import Differences
+from barnabas.connect.runtime.verify.harm import FEW_KEYS, Damage, Origin
 
 _READERS: Final = {
     "PostgresSource": "postgres.originals:PostgresTables",
@@ -30,6 +31,10 @@ _READERS: Final = {
 }
 """By the connector's class. Each needs its extra, so it is imported late."""
 _KINDS: Final = ("missing", "extra", "different")
+_ROWS_A_TURN: Final = 50_000
+"""Tables share a turn until they have so many rows, because it takes a while to find each table's copy."""
+_MOST_PLACES: Final = 10_000
+"""Of rows that differ in one table. Most of them may turn out to be in flight."""
 _LATER_MS: Final = 400 * 86_400_000
 
 
@@ -38,9 +43,17 @@ def can_compare(plan: Plan) -> bool:
     return plugin.__name__ in _READERS and plugin.__module__.startswith("barnabas.")
 
 
+def signals_heard(source: Plan, offsets: Offsets) -> dict[str, bool]:
+    """The ids of the source's latest signals, and whether it has finished each."""
+    return dict(_reader_class(source).signals_heard(source.connector.settings, offsets)) if can_compare(source) else {}
+
+
+def _reader_class(plan: Plan) -> Any:
+    return resolve_name(f"barnabas.connect.connectors.{_READERS[plan.connector.plugin.__name__]}")
+
+
 def _reader(plan: Plan, argument: object) -> Any:
-    kind = resolve_name(f"barnabas.connect.connectors.{_READERS[plan.connector.plugin.__name__]}")
-    return kind(plan.connector.settings, argument)
+    return _reader_class(plan)(plan.connector.settings, argument)
 
 
 class Progress(Struct, frozen=True):
@@ -48,11 +61,6 @@ class Progress(Struct, frozen=True):
     rows: int = 0
     total: int = 0
     """An estimate."""
-
-
-class Origin(Struct, frozen=True):
-    connector: str
-    table: str
 
 
 class Verdict(Struct):
@@ -93,6 +101,12 @@ class Comparison:
         """The target tables with rows that differ so far."""
         self._absent: Final[dict[str, Verdict]] = {}
         self._secret: Final[set[str]] = set()
+        self._places: Final[dict[str, dict[tuple[str, ...], tuple[Origin, str]]]] = {}
+        self._sizes: Final[dict[Origin, int]] = {}
+        self.put_off: Final[set[str]] = set()
+        """The target tables that a turn has left to the next one."""
+        self.damages: Final[dict[str, Damage]] = {}
+        """By target table. `verdicts` fills it."""
 
     def open(self, sources: Sequence[tuple[Plan, Offsets]]) -> None:
         self._stored_rows: TargetTables = _reader(self._sink, self._sink.paths.real)
@@ -109,11 +123,7 @@ class Comparison:
 
     def steps(self, wanted: Collection[str]) -> Generator[Progress, None, None]:
         """`wanted` are names of target tables, or of the sources' tables. Without any, all are compared."""
-        for connector, source in self._sources.items():
-            tables = sorted(source.tables.tables())
-            for done, table in enumerate(tables):
-                yield Progress(f"finding the copies of {connector}", done, len(tables))
-                self._route(Origin(connector, table))
+        yield from self._find_copies()
         names = [{each.copy, *(it.table for it in each.sources)} for each in self._verdicts]
         names = [each | {name.rpartition(".")[2] for name in each if name} for each in names]
         if unknown := set(wanted).difference(*names):
@@ -125,6 +135,31 @@ class Comparison:
             if verdict.copy is not None:
                 with self._about(verdict):
                     yield from self._compare(verdict.copy, verdict)
+
+    def turn(self, targets: Sequence[str]) -> Generator[Progress, None, None]:
+        """Like `steps`, for the first of these target tables, and for the next ones as long as they are small."""
+        yield from self._find_copies()
+        found, rows = {each.copy: each for each in self._verdicts}, 0
+        self._verdicts = [each for each in self._verdicts if each.copy is None]
+        for target in filter(found.__contains__, targets):
+            verdict = found[target]
+            origins = [(self._sources[each.connector].tables, each.table) for each in verdict.sources]
+            if rows and rows + sum(tables.size(table) for tables, table in origins) > _ROWS_A_TURN:
+                self.put_off.add(target)
+                continue
+            self._verdicts.append(verdict)
+            with self._about(verdict):
+                for why in filter(None, (tables.why_partial(table) for tables, table in origins)):
+                    raise Incomparable(why)
+                yield from self._compare(target, verdict)
+            rows += verdict.rows
+
+    def _find_copies(self) -> Iterator[Progress]:
+        for connector, source in self._sources.items():
+            tables = sorted(source.tables.tables())
+            for done, table in enumerate(tables):
+                yield Progress(f"finding the copies of {connector}", done, len(tables))
+                self._route(Origin(connector, table))
 
     @contextmanager
     def _about(self, verdict: Verdict) -> Iterator[None]:
@@ -198,8 +233,8 @@ class Comparison:
             for rows in target_table.stored():
                 self._differences.store(row for row in rows if row.get("__deleted") not in ("true", True))
                 yield Progress(f"reading {target}", done := done + len(rows), total)
-        for source, table in origins:
-            skipped = None
+        for origin, (source, table) in zip(verdict.sources, origins, strict=True):
+            skipped, self._sizes[origin] = None, 0
             for chunk in source.tables.chunks(table):
                 records = self._arriving(target, self._sent(source, chunk))
                 if target_table is None:
@@ -208,7 +243,9 @@ class Comparison:
                     if skipped is None:
                         skipped = self._columns_of_events(target, target_table, source, chunk)
                         verdict.skipped_columns = sorted({*skipped, *verdict.skipped_columns})
-                    self._differences.match(target_table.written(records), skipped)
+                    if keys := self._differences.match(target_table.written(records), skipped):
+                        self._note_places(target, origin, chunk, keys)
+                self._sizes[origin] += len(chunk)
                 verdict.rows += len(records)
                 yield Progress(f"comparing {target}", verdict.rows, total)
         if target_table is None:
@@ -217,6 +254,15 @@ class Comparison:
         self._differences.end()
         if self._differences.counts(target):
             self._open[target] = verdict, target_table
+
+    def _note_places(self, target: str, origin: Origin, chunk: list[SourceRecord], keys: list[list[str]]) -> None:
+        """A transform may rename a key's fields. If it changes their values too, the row is not found."""
+        places, wanted = self._places.setdefault(target, {}), {tuple(sorted(key)) for key in keys}
+        for record in chunk if target not in self._secret and len(places) < _MOST_PLACES else ():
+            key = tuple(sorted(map(str, (record.key or {}).values())))
+            if key in wanted and (condition := self._sources[origin.connector].tables.condition(record)):
+                known = places.get(key)
+                places[key] = origin, f"{known[1]} OR {condition}" if known and known[0] == origin else condition
 
     def _columns_of_events(
         self, target: str, table: TargetTable, source: _Source, chunk: list[SourceRecord]
@@ -271,7 +317,20 @@ class Comparison:
             with self._about(verdict):
                 if not verdict.reason:
                     self._judge(target, verdict, table, 0 if target in self._secret else most_keys)
+        self.damages.update(
+            {it.copy: self._damage(it.copy, it) for it in self._verdicts if it.copy and it.state == "different"}
+        )
         return self._verdicts
+
+    def _damage(self, target: str, verdict: Verdict) -> Damage:
+        keys = {kind: [key for key, _ in self._differences.first(target, kind, FEW_KEYS)] for kind in _KINDS}
+        return Damage(
+            dict(zip(_KINDS, (verdict.missing, verdict.extra, verdict.different), strict=True)),
+            {kind: found for kind, found in keys.items() if found},
+            self._places.get(target, {}),
+            {it: self._sizes[it] for it in verdict.sources},
+            {it: self._sources[it.connector].tables.repair_limit(it.table) for it in verdict.sources},
+        )
 
     def _judge(self, target: str, verdict: Verdict, table: TargetTable, most_keys: int) -> None:
         counts = self._differences.counts(target)

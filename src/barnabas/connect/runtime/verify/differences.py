@@ -44,7 +44,9 @@ class Differences:
             if not self._run("INSERT OR IGNORE INTO stored (key, sums) VALUES (?, ?)", [key, sums]).rowcount:
                 self._record(key, "extra")
 
-    def match(self, rows: Iterable[Cells], skipped: Collection[str]) -> None:
+    def match(self, rows: Iterable[Cells], skipped: Collection[str]) -> list[list[str]]:
+        """Returns the keys of those that differ."""
+        keys = []
         for row in rows:
             key = _key(self._table, row)
             found = self._run("SELECT sums, is_matched FROM stored WHERE key = ?", [key]).fetchone()
@@ -53,6 +55,10 @@ class Differences:
                 self._record(key, "missing" if found is None else "ambiguous")
             elif columns := [it for it in row if it not in skipped and _sum(row[it]) != self._sum_in(found[0], it)]:
                 self._record(key, "different", columns)
+            else:
+                continue
+            keys.append(json.loads(key))
+        return keys
 
     def end(self) -> None:
         self._run("INSERT INTO found SELECT ?, key, 'extra', '[]' FROM stored WHERE NOT is_matched", [self._target])

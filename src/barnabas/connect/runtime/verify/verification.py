@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import ExitStack
 from typing import Final, cast
 
 import trio
 
+from barnabas.backoff import ExponentialBackoff
 from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.consumer import Consumer
@@ -20,18 +21,24 @@ from barnabas.connect.runtime.plan import Plan
 from barnabas.connect.runtime.services import Services
 from barnabas.connect.runtime.threads import Runner
 from barnabas.connect.runtime.verify.comparison import Comparison, Progress, Verdict, can_compare
+from barnabas.connect.runtime.verify.harm import Damage, Harm, harm_of
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.owners import OwnerRights
 from barnabas.service.access.permissions import on_topic
 
 Tell = Callable[[Progress], Awaitable[None]]
+Hurry = Callable[[str], Awaitable[None]]
 _POLL_SECONDS: Final = 0.5
+_LONGEST_PAUSE: Final = 30.0
 
 
 class Verification:
-    def __init__(self, services: Services, sink: Plan, sources: Sequence[tuple[Plan, OffsetStore]]) -> None:
+    def __init__(
+        self, services: Services, sink: Plan, sources: Sequence[tuple[Plan, OffsetStore]], *, is_turn: bool
+    ) -> None:
+        """`is_turn` if the worker has begun it by itself."""
         if not (can_compare(sink) and isinstance(sink.common, SinkSettings)):
-            raise ValueError(f"{sink.name} is neither an SQL sink nor an Iceberg sink")
+            raise ValueError(f"{sink.name} is neither an SQL sink nor one for Iceberg or ClickHouse")
         if not sources:
             raise ValueError(
                 f"No connector that captures changes has written to the topics of {sink.name}. "
@@ -41,9 +48,18 @@ class Verification:
         self._matches: Final = sink.common.reads
         self._forbidden: set[str] = set()
         self.sources: Final = [plan.name for plan, _ in sources]
+        self._is_turn: Final = is_turn
+        self._damages: Mapping[str, Damage] = {}
+        self.put_off: Collection[str] = ()
+        """The tables that `run` has left to the next turn."""
+
+    def harms(self, keeping_rows: Collection[str]) -> dict[str, Harm]:
+        """Of the tables that `run` has found different. Extra rows do no harm to those that are `keeping_rows`."""
+        found = {table: harm_of(it, keeps_rows=table in keeping_rows) for table, it in self._damages.items()}
+        return {table: harm for table, harm in found.items() if harm}
 
     async def run(
-        self, tables: Collection[str], most_keys: int, tell: Tell, is_running: Callable[[str], bool]
+        self, tables: Sequence[str], most_keys: int, tell: Tell, is_running: Callable[[str], bool], hurry: Hurry
     ) -> list[Verdict]:
         """Raises whatever the connectors and the clients do."""
         comparison = Comparison(self._sink, lambda topic: topic not in self._forbidden and self._matches(topic))
@@ -51,7 +67,8 @@ class Verification:
             self._services.runner(f"verify-{self._sink.name}") as thread,
             self._services.cluster(self._sink.consumer, f"connector-verify-{self._sink.name}") as cluster,
         ):
-            steps, ends = comparison.steps(tables), ExitStack()
+            self._damages, self.put_off = comparison.damages, comparison.put_off
+            steps, ends = comparison.turn(tables) if self._is_turn else comparison.steps(tables), ExitStack()
             ends.callback(comparison.close)
             ends.callback(steps.close)
             try:
@@ -65,7 +82,7 @@ class Verification:
                 while progress := await thread.call(next, steps, None):
                     await tell(progress)
                 if comparison.has_doubts:
-                    await self._wait_for_sources(comparison, tell, is_running)
+                    await self._wait_for_sources(comparison, tell, is_running, hurry)
                     await self._excuse(comparison, cluster, thread, starts, tell)
                 return cast("list[Verdict]", await thread.call(comparison.verdicts, most_keys))
             finally:
@@ -84,11 +101,17 @@ class Verification:
         partitions = [(it.name, number) for it in topics if it.name not in self._forbidden for number in it.partitions]
         return required_offsets(await admin.list_offsets(dict.fromkeys(partitions, "earliest")))
 
-    async def _wait_for_sources(self, comparison: Comparison, tell: Tell, is_running: Callable[[str], bool]) -> None:
+    async def _wait_for_sources(
+        self, comparison: Comparison, tell: Tell, is_running: Callable[[str], bool], hurry: Hurry
+    ) -> None:
         for plan, store in self._sources:
+            hurry_at, backoff = trio.current_time(), ExponentialBackoff(2 * _POLL_SECONDS, _LONGEST_PAUSE)
             while not comparison.has_sent_all(plan.name, await store.read(plan.name)):
                 if not is_running(plan.name):
                     raise Incomparable(f"rows differ, but {plan.name} is not running, so they may yet be on their way")
+                if trio.current_time() >= hurry_at:
+                    hurry_at = trio.current_time() + backoff.next()
+                    await hurry(plan.name)
                 await tell(Progress(f"waiting for {plan.name} to store its offset"))
                 await trio.sleep(_POLL_SECONDS)
 
