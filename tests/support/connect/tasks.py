@@ -35,7 +35,7 @@ class Heard(Listener):
 
     def state_changed(self, state, trace):
         self.states.append(state)
-        self.traces += [trace] if trace else []
+        self.traces += [trace] if trace and state != "RUNNING" else []
 
     def topic_used(self, topic):
         self.topics.add(topic)

@@ -262,7 +262,7 @@ def test_an_undeclared_property_is_kept_or_refused(url):
     row = {"type": "object", "properties": {"all": {"type": "array", "items": item}}}
     for schema, kept in ({"allOf": [row]}, {"a": 1, "b": 2}), (row, {"a": 1}):
         all = Parties(url, "JSON", schema)
-        read, data = all.connect(**{"undeclared.properties": "drop"})[1], prefix(all.id) + b'{"all":[{"a":1,"b":2}]}'
+        read, data = all.connect({"undeclared.properties": "drop"})[1], prefix(all.id) + b'{"all":[{"a":1,"b":2}]}'
         assert read(data) == read(data) == {"all": [kept]}
         assert read(all.connect()[0]({"all": [kept]})) == {"all": [kept]}
     with pytest.raises(DataError, match=r"lacks the property all\.b"):

@@ -482,7 +482,7 @@ async def test_a_source_is_shown_as_failed_while_it_is_held_back(bootstrap, conf
             return []
 
     config |= {"connector.class": "Outage", "errors.retry.delay.max.ms": "10"}
-    settings = {"barnabas.connect.unhealthy.after.ms": "10"}
+    settings = {"barnabas.connect.unhealthy.after.ms": "10", "exactly.once.source.support": "disabled"}
     async with make_worker(bootstrap, [Outage], settings) as worker, running(worker, config) as task:
         await until(lambda: task.state == "FAILED" and "keeps trying: down" in task.trace)
         is_up.set()
@@ -495,7 +495,7 @@ async def test_a_crash_repeats_no_record_by_default(bootstrap, name, config):
             await values_of(bootstrap, config["topic"], 3)
         async with running(worker, config) as task:
             await values_of(bootstrap, config["topic"], 5)
-    assert (await values_of(bootstrap, config["topic"]), task.heard.traces) == (numbers(5), [])
+    assert (await values_of(bootstrap, config["topic"]), task.trace) == (numbers(5), None)
 
 
 @pytest.mark.parametrize("why", ["standalone", "errors.tolerance", "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"])
@@ -510,4 +510,4 @@ async def test_a_source_without_transactions_runs_and_says_why(bootstrap, name, 
         running(worker, config) as task,
     ):
         assert await values_of(bootstrap, config["topic"], 5) == numbers(5)
-    assert (task.heard.states, [why in each for each in task.heard.traces]) == (["RUNNING"], [True])
+    assert (task.heard.states, why in task.trace) == (["RUNNING"], True)
