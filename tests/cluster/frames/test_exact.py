@@ -200,3 +200,28 @@ def test_a_file_that_cannot_be_read_is_refused_with_its_line(query, content, cau
     Path("it.csv").write_bytes(content)
     said = query("FROM 'it.csv'")
     assert (f"it.csv, {cause}" in said, "read_csv" in said, "csv." in said.replace("it.csv", "")) == (True, True, False)
+
+
+@pytest.mark.parametrize(
+    ("type", "written", "key", "options"),
+    [("STRING", '"Côte"', "Côte", []), ("INT", "7", 7, ["--key-format", "int32"])],
+)
+def test_the_group_null_of_a_sql_table_has_the_key_null(kafka, topic, type, written, key, options):
+    send(kafka, topic, [written, "null", "null"])
+    script = f"""CREATE STREAM s (amount {type}) WITH (kafka_topic='{topic}', value_format='JSON');
+        CREATE TABLE t WITH (kafka_topic='{topic}_t') AS SELECT amount, COUNT(*) AS n FROM s GROUP BY amount;"""
+    assert run_here("sql", "--bootstrap", kafka.bootstrap, "-e", script).returncode == 0
+    text, table = f"SELECT _key, n FROM {topic}_t ORDER BY n", ["--latest-per-key", f"{topic}_t"]
+    done = run_here("query", text, *table, *options, "--json", "--bootstrap", kafka.bootstrap)
+    assert list(map(json.loads, done.stdout.splitlines())) == [{"_key": key, "N": 1}, {"_key": None, "N": 2}]
+    guessed = run_here(
+        "sql", "--bootstrap", kafka.bootstrap, "--json", "-e", f"SELECT ROWKEY FROM {topic}_t WHERE n = 1;"
+    )
+    assert json.loads(guessed.stdout) == {"ROWKEY": key}
+
+
+def test_keys_of_one_byte_keep_their_zero(kafka, topic):
+    with Producer(kafka.bootstrap) as producer:
+        for key in b"\0", b"\1":
+            producer.send(topic, b"{}", key=key, partition=0)
+    assert scan(topic, kafka.bootstrap).to_arrow()["_key"].to_pylist() == [b"\0", b"\1"]

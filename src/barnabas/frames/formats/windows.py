@@ -15,6 +15,7 @@ import pyarrow as pa
 from barnabas.frames.arrays import struct_of
 from barnabas.frames.formats.decoder import Decoder, Format, Headers, LookUp, Problems
 from barnabas.schemas.json.inference import Doubt
+from barnabas.schemas.null_keys import ZERO_BYTE, zero_is_null
 
 _TIME: Final = pa.timestamp("ms", "UTC")
 _PLAUSIBLE: Final = range(315_532_800_000, 4_102_444_800_000)
@@ -30,6 +31,7 @@ class KeyDecoder:
     def __init__(self, format: Format, look_up: LookUp | None) -> None:
         self._inner: Final = Decoder(format, look_up, is_key=True)
         self._bounds: tuple[str, ...] | None = () if format == "bytes" else None
+        self._zero_is_null = format != "bytes"
 
     @property
     def type(self) -> pa.DataType:
@@ -43,10 +45,11 @@ class KeyDecoder:
     def learn(self, records: Sequence[bytes | None], headers: Sequence[Headers]) -> None:
         if self._bounds is None and (keys := [each for each in records if each is not None]):
             self._bounds = next((it for it in _TAILS if all(_ends_in_times(key, _TAILS[it]) for key in keys)), ())
-        self._inner.learn(self._without_tails(records), headers)
+        self._zero_is_null &= zero_is_null(self._without_tails(records))
+        self._inner.learn(self._inner_keys(records), headers)
 
     def read(self, records: Sequence[bytes | None], headers: Sequence[Headers]) -> tuple[pa.Array, Problems]:
-        keys, problems = self._inner.read(self._without_tails(records), headers)
+        keys, problems = self._inner.read(self._inner_keys(records), headers)
         if not self._bounds:
             return keys, problems
         tail = _TAILS[self._bounds]
@@ -56,6 +59,10 @@ class KeyDecoder:
                 problems[index] = ValueError("it has no window, as the others have")
         bounds = {name: pa.array([it and it[at] for it in times], _TIME) for at, name in enumerate(self._bounds)}
         return struct_of({"key": keys, **dict(reversed(bounds.items()))}, bounds["window_start"]), problems
+
+    def _inner_keys(self, records: Sequence[bytes | None]) -> Sequence[bytes | None]:
+        keys = self._without_tails(records)
+        return [None if it == ZERO_BYTE else it for it in keys] if self._zero_is_null and ZERO_BYTE in keys else keys
 
     def _without_tails(self, records: Sequence[bytes | None]) -> Sequence[bytes | None]:
         if not self._bounds:

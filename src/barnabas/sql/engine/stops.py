@@ -31,6 +31,7 @@ class Stopped(StreamsError):
     def __init__(self, plan: QueryPlan, error: RecordError, record: ConsumerRecord | None) -> None:
         self._error: Final = error
         self._record: Final = record
+        self.is_unreadable: Final = isinstance(error, UndecodableInput)
         self.place: Final = (
             f"a result of the step {error.step}, partition {error.partition}"
             if error.offset is None
@@ -50,7 +51,7 @@ class Stopped(StreamsError):
         cause = self._error.__cause__
         if isinstance(cause, Misfit):
             return f"{self._error.why} (the value is {shown(cause.value)})"
-        is_own = isinstance(cause, EvaluationError) and not isinstance(self._error, UndecodableInput)
+        is_own = isinstance(cause, EvaluationError) and not self.is_unreadable
         return self._error.why.replace(repr(cause), str(cause)) if is_own else self._error.why
 
     def json(self, *, with_values: bool) -> dict[str, Any]:

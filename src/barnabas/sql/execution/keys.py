@@ -9,6 +9,7 @@ import math
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
+from barnabas.schemas.null_keys import ZERO_BYTE
 from barnabas.sql.dialect import Dialect
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.formats import Format, Row
@@ -16,8 +17,6 @@ from barnabas.sql.formats.codecs import Codec
 from barnabas.sql.types import BYTES, ArrayType, Field, SqlType, StructType
 
 NULL_KEY: Final = (None,)
-_ZERO_BYTE: Final = b"\0"
-"""No number and no record with a schema is so short. As text it is valid UTF-8, which PostgreSQL cannot hold either."""
 
 
 def with_null_key(plain: Codec, format: Format, *, is_required: bool) -> Codec:
@@ -47,7 +46,7 @@ def _bytes_of_null(format: Format, codec: Codec) -> bytes | None:
         return None
     if format.name == "JSON":
         return b"null"
-    return None if format.name == "KAFKA" and codec.columns[0].type == BYTES else _ZERO_BYTE
+    return None if format.name == "KAFKA" and codec.columns[0].type == BYTES else ZERO_BYTE
 
 
 def parts_of(columns: Sequence[Field], positions: Sequence[int], dialect: Dialect) -> Callable[[Row], tuple[Any, ...]]:

@@ -12,6 +12,7 @@ from barnabas.client.schemas.schema import WithReferences
 from barnabas.runtime.environment import in_thread
 from barnabas.schemas.json.inference import DECIMAL_DIGITS, Dialect, Inference, Path, Shape
 from barnabas.schemas.json.reading import read_json
+from barnabas.schemas.null_keys import ZERO_BYTE, zero_is_null
 from barnabas.sql import dialect, types
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import avro, schemas
@@ -59,6 +60,8 @@ async def infer(
     The key is the column ROWKEY. A value that is no JSON object is the column ROWVAL. Those that name a registered
     schema get their columns from the newest such schema. Without any values, the topic's subject may still have one.
     """
+    if wishes.dialect.has_standard_keys and zero_is_null(keys):
+        keys = [each for each in keys if each != ZERO_BYTE]
     key = await _registered(registry, topic, keys, is_key=True) or _plain("ROWKEY", keys)
     value = await _registered(registry, topic, values, is_key=False) or await infer_values(values, parts, wishes)
     taken = _TAKEN | {column.name for column in key.columns}

@@ -24,7 +24,7 @@ from barnabas.sql.engine.facts import check_open, check_registry, partitions_of
 from barnabas.sql.engine.persistent.applications import KEYS_CURE, chained
 from barnabas.sql.engine.results import MISSED, Row, Rows
 from barnabas.sql.engine.statements.changes import begins_at_end
-from barnabas.sql.engine.stops import Stopped, stopping
+from barnabas.sql.engine.stops import FAILS_ON_UNREADABLE, Stopped, stopping
 from barnabas.sql.engine.transient.pipeline import News, Pipeline, Turn
 from barnabas.sql.engine.transient.troubles import TopicWatch, outlast
 from barnabas.sql.errors import Remark, SqlError
@@ -308,7 +308,8 @@ class _Push:
         try:
             turn = self._pipeline.turn(news, self._request.context.environment.clock())
         except Stopped as stop:
-            raise SqlError(f"The query has stopped at {stop.place}: {stop.reason}") from None
+            way_out = f"\nTo skip such records, run SET '{FAILS_ON_UNREADABLE}'='false';" * stop.is_unreadable
+            raise SqlError(f"The query has stopped at {stop.place}: {stop.reason}{way_out}") from None
         if self._budget.wants_commit and not turn.calls:
             self._pipeline.save()
         return turn
