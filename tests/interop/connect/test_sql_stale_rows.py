@@ -45,6 +45,9 @@ class SqlTarget(Target):
     def rows(self, *columns):
         return sorted(map(tuple, self.db.sql(f"SELECT {', '.join(columns)} FROM t")))
 
+    def intrude(self, *ids):
+        self.db.sql(f"INSERT INTO t (id) VALUES {', '.join(f'({it})' for it in ids)}")
+
     def leftovers(self):
         return [name for (name,) in self.db.sql(TABLES[self.kind]) if name.startswith("barnabas_keys")]
 
@@ -123,15 +126,28 @@ def test_a_table_that_has_got_the_new_key_by_hand_stays_as_it_is(copy):
     assert copy.ids() == [2]
 
 
-def test_the_table_of_truncations_shows_whose_the_rows_are(copy):
+def test_consent_to_a_large_removal_spares_the_rows_of_another_program(copy):
+    table = CapturedTable()
+    with copy.driver() as driver:
+        copy.send(driver, *filled(table, *range(150)))
+        copy.intrude(999)
+        copy.send(driver, *table.snapshot(*rows(1)))
+        command = copy.state(driver).command
+    with copy.driver(dict([command.split()[-1].split("=")])) as driver:
+        copy.send(driver, *filled(table, 1))
+        assert (copy.ids(), copy.state(driver).state) == ([1, 999], "out of sync")
+
+
+def test_rows_whose_keys_were_never_kept_are_only_reported(copy):
     table = CapturedTable()
     copy.db.sql("CREATE TABLE t (id int PRIMARY KEY, name text)")
     copy.db.sql("INSERT INTO t VALUES (9, 'old')")
     copy.db.sql("CREATE TABLE barnabas_truncations (target varchar(255) PRIMARY KEY, epochs text)")
     copy.db.sql("""INSERT INTO barnabas_truncations VALUES ('t', '{"source":"shop.public.t","newest":[1,0,0]}')""")
     with copy.driver({"truncate.enabled": True}) as driver:
+        copy.send(driver, *filled(table, 2))
         copy.send(driver, *table.snapshot(*rows(1)))
-    assert copy.ids() == [1]
+        assert (copy.ids(), copy.state(driver).state) == ([1, 9], "out of sync")
 
 
 @pytest.mark.parametrize("copy", ["postgresql"], indirect=True)

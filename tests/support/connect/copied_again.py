@@ -14,7 +14,12 @@ from tests.support.connect.drawn_copies import draw_history, draw_reads
 
 
 class Target:
-    """A subclass has `table`, `appending`, `driver(config, name)`, `rows(*columns)` and `leftovers()`."""
+    """A subclass has `table`, `appending`, `driver(config, name)`, `rows(*columns)` and `leftovers()`.
+
+    With `intrude(*ids)`, another program adds rows.
+    """
+
+    knows_each_writer = True
 
     now = 0.0
 
@@ -194,6 +199,31 @@ class Cases:
         with copy.driver({"stale.rows": "remove"}) as driver:
             copy.send(driver, *filled(table, 2))
             assert (copy.ids(), copy.state(driver).state) == ([1, 2], "in sync")
+
+    def test_a_repair_spares_the_rows_of_another_program(self, copy):
+        table = CapturedTable()
+        with copy.driver() as driver:
+            copy.send(driver, *filled(table, 1, 2, 3, 8), table.delete(rows(8)[0]))
+            copy.intrude(9)
+            copy.send(driver, *filled(table, 4))
+            driver.restart()
+            copy.send(driver, *table.snapshot(*rows(1, 2)))
+            copy.wait(driver)
+            assert copy.ids() == ([1, 2, 9] if copy.knows_each_writer else [1, 2, 3, 4, 9])
+            state = copy.state(driver)
+            assert state.state == "out of sync"
+        with copy.driver(dict([state.command.split()[-1].split("=")])) as driver:
+            copy.send(driver, *filled(table, 2))
+            assert (copy.ids(), copy.state(driver).state) == ([1, 2], "in sync")
+
+    def test_a_repair_removes_rows_again_once_those_of_another_program_are_gone(self, copy):
+        table = CapturedTable()
+        with copy.driver() as driver:
+            copy.send(driver, *filled(table, 1))
+            copy.intrude(9)
+            copy.send(driver, *table.snapshot(*rows(1, 9)))
+            copy.send(driver, *table.snapshot(*rows(1)))
+            assert (copy.ids(), copy.state(driver).state) == ([1], "in sync")
 
     def test_a_second_database_with_the_same_prefix_loses_no_rows(self, copy):
         east, west = CapturedTable(), CapturedTable()

@@ -2,7 +2,7 @@
 
 The ledger, the worker's check and the table's state are the real ones. Two promises hold:
 
-- No repair deletes a row of the source, a row of another registered writer, or an archived row.
+- No repair deletes a row of the source, a row of another writer, or an archived row.
 - In the end the table equals its source, or its state is not "in sync". After one mishap it is in sync again.
 """
 
@@ -36,6 +36,7 @@ from tests.support.deliberate_bugs import assert_found
 
 SEEDS, PARTITIONS, TABLE = 150, 2, "public.t"
 PLACES = [("t", at) for at in range(PARTITIONS)]
+WRITERS = ("shard", "sink", "program")
 TRANSFORMS = {
     "none": lambda record: record,
     "filter": lambda record: None if record.value and record.value["after"] and record.key["id"] % 3 == 0 else record,
@@ -143,7 +144,7 @@ class Table:
     """Each method is one transaction."""
 
     def __init__(self, world):
-        self.world, self.state, self.rows, self.noted = world, None, {}, set()
+        self.world, self.state, self.rows, self.noted, self.own = world, None, {}, set(), set()
 
     def become(self, state):
         if self.state is None or state.key_set != self.state.key_set:
@@ -160,6 +161,7 @@ class Table:
                 continue
             self.rows.pop(id, None)
             self.rows |= {id: record.value["after"]["v"]} if record.value["after"] else {}
+            self.own.add(id)
             if state.records_key(copy):
                 self.state = self.state.having_read(state.counts(copy) and (id, True) not in self.noted)
                 self.noted.add((id, state.counts(copy)))
@@ -170,14 +172,15 @@ class Table:
     def tend(self, states, rules, *, is_overdue):
         self.become(self.state.having_all(states.whole("t", self.state), rules))
         stale = [id for id in self.rows if not self.is_noted(id)]
+        removable = [id for id in stale if id in self.own or self.state.removes_any_row(rules)]
         match self.state.chore(rules, is_overdue=is_overdue):
             case "count":
-                self.become(self.state.counted(len(stale), len(self.rows)))
+                self.become(self.state.counted(len(removable), len(self.rows)))
             case "remove":
-                self.world.check_removal(stale)
-                self.rows = {id: it for id, it in self.rows.items() if id not in stale}
-                self.become(self.state.removing().clean())
-            case "look":
+                self.world.check_removal(removable)
+                self.rows = {id: it for id, it in self.rows.items() if id not in removable}
+                self.become(self.state.removing().removed(has_others=removable != stale))
+            case "check":
                 self.become(self.state.blocked("found") if stale else self.state.clean())
         states.route("t", "t")
         states.set("t", self.state)
@@ -253,7 +256,7 @@ class World:
         self.kind = draw.choice(["none", "none", "filter", "archive"])
         self.transform = TRANSFORMS[self.kind]
         self.sources = [Source(self.topic, draw, "east", list(range(1, 10)))]
-        self.mishap = draw.choice(["", "retention", "late", "compaction", "restore", "migration", "shard", "sink"])
+        self.mishap = draw.choice(["", "retention", "late", "compaction", "restore", "migration", *WRITERS])
         self.topic.is_compacted = self.mishap == "compaction"
 
     def wanted(self):
@@ -307,10 +310,12 @@ class World:
             if self.mishap == "shard":
                 self.sources.append(Source(topic, draw, "west", list(range(11, 15))))
                 self.sources[1].write()
-            elif self.mishap == "sink" and self.table.state:
+            elif self.mishap in WRITERS and self.table.state:
                 self.foreign = {100: 0}
                 self.table.rows |= self.foreign
-                self.table.state = self.table.state.written_by("other")
+                if self.mishap == "sink":  # all sinks of a table keep their keys in one place
+                    self.table.own.add(100)
+                    self.table.state = self.table.state.written_by("other")
             await self.go_on(30)
             source.lose_rows()
             source.ledger.add_cause(TABLE, REPLACED)
@@ -328,12 +333,11 @@ class World:
         rows, wanted = self.table.rows, self.wanted()
         if states <= {"in sync"}:
             is_equal = rows.items() >= wanted.items() if self.kind == "archive" else rows == wanted
+            is_equal &= not (self.foreign and self.sources[0].repairs)
             assert is_equal, f"the table is in sync, but differs after {self.mishap}"
         else:
             is_all_dropped = self.kind == "filter" and self.table.state.newest < self.table.state.snapshot
-            assert is_all_dropped or self.kind == "archive" or self.mishap in ("shard", "sink"), (
-                f"a needless alarm: {states}"
-            )
+            assert is_all_dropped or self.kind == "archive" or self.mishap in WRITERS, f"a needless alarm: {states}"
         assert self.sources[0].repairs <= (self.mishap not in ("", "compaction")), "a needless snapshot"
 
 
@@ -380,6 +384,8 @@ BUGS = {
         lambda self, copy: copy.table == self.source,
         DELETES,
     ),
+    "a removal takes any row": (TargetTableState, "removes_any_row", lambda *_: True, DELETES),
+    "spared rows are not reported": (TargetTableState, "removed", lambda self, **_: self.clean(), DIFFERS),
     "sinks do not register": (TargetTableState, "written_by", lambda self, _: self, DELETES),
     "a transform's archive goes unnoticed": (transform_effects._Table, "see", lambda *_, **__: None, DELETES),
 }

@@ -11,9 +11,9 @@ Rows can leave a source's table without events. The source then takes a snapshot
 A sink that has missed a part of the snapshot never reaches the count, so it removes nothing. Neither does one whose
 transforms drop rows, until the worker's own count says that it has got them all (`having_all`).
 
-A sink removes only rows that its own stream is known to have written. So it only reports stale rows if the table has
-had a second source, a second sink, rows of unknown origin, or a transform that keeps deleted rows. It cannot see other
-programs' writes, so a removal of most of a table waits for the user too.
+A sink removes only rows that it is known to have written, and reports the others. It removes none if the table has had
+a second source, a second sink, rows before its first event, or a transform that keeps deleted rows. A removal of most
+of a table waits for the user too, because the source may have lost those rows by mistake.
 """
 
 from __future__ import annotations
@@ -61,7 +61,8 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
     - `removal <= settled`: no stale row is known.
     - `settled < removal`, and not `is_noting`: it may have stale rows, and waits for a snapshot from `removal` on.
     - `is_noting`: the sink records the keys that it writes, until `read` reaches `rows`.
-    - `floor == snapshot`, and still `is_noting`: the sink is deleting the rows whose keys are not recorded.
+    - `floor == snapshot`, and still `is_noting`: the sink is deleting its own rows whose keys are not recorded. With
+      the `obstacle` "found" it has done so, and only rows of other programs are left.
 
     `floor` and `settled` never exceed `snapshot`. `newest`, `snapshot` and `floor` only grow, until a second source
     table makes `shared` discard them.
@@ -243,6 +244,11 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
         is_own = len(self.writers) < 2 and (rules.policy == "remove" or not (self.is_mixed or self.is_archive))
         return self.source is not None and (is_own or self.confirmed == self.snapshot)
 
+    def removes_any_row(self, rules: Rules) -> bool:
+        """Whether the user has let a removal take rows that the sink has not written. Lifting the brake does not."""
+        was_told = self.is_mixed or len(self.writers) > 1
+        return rules.policy == "remove" or (was_told and self.confirmed == self.snapshot)
+
     def chore(self, rules: Rules, *, is_overdue: bool) -> Chore | None:
         """`is_overdue` says that `progress` has been the same for `TIMEOUT`."""
         if not self.is_noting:
@@ -250,6 +256,8 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
         if self.is_complete and self.may_remove(rules):
             if self.obstacle == "refused" and not is_overdue:
                 return None
+            if self.obstacle == "found" and self.floor == self.snapshot:
+                return "remove" if is_overdue or self.removes_any_row(rules) else None
             if rules.policy == "remove" or self.snapshot in (self.floor, self.confirmed):
                 return "remove"
             return None if self.obstacle and self.excess and not is_overdue else "count"
@@ -266,14 +274,21 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
         return (self.snapshot, self.key) if self.is_noting else None
 
     def counted(self, stale: int, total: int) -> TargetTableState:
-        """After the chore `count`. A removal of more than half of a table waits for the user, unless it is small."""
+        """After the chore `count`, which counts the sink's own stale rows.
+
+        A removal of more than half of a table waits for the user, unless it is small.
+        """
         if stale > max(_FEW_ROWS, total // 2):
             return replace(self, obstacle="found", excess=(stale, total))
-        return self.removing() if stale else self.clean()
+        return self.removing()
 
     def removing(self) -> TargetTableState:
         """It must be stored no later than the first removal."""
         return replace(self, floor=self.snapshot, obstacle="", excess=None)
+
+    def removed(self, *, has_others: bool) -> TargetTableState:
+        """After the chore `remove`. `has_others` says that stale rows are left, which the sink had to spare."""
+        return self.removing().blocked("found") if has_others else self.clean()
 
     def clean(self) -> TargetTableState:
         """Every row's key is recorded."""

@@ -39,6 +39,9 @@ class Mirrored(Target):
             return []
         return sorted(self.db.rows(f"SELECT {', '.join(columns)} FROM $.t FINAL"))
 
+    def intrude(self, *ids):
+        self.db.sql(f"INSERT INTO $.t (id) VALUES {', '.join(f'({it})' for it in ids)}")
+
     def leftovers(self):
         """The noted keys expire."""
         return self.db.rows("SELECT name FROM $.barnabas_connect_state WHERE name LIKE 'key/%' AND NOT expires")

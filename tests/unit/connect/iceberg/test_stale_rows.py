@@ -1,5 +1,6 @@
 """A mirror follows a table that is copied again."""
 
+import pyarrow
 import pytest
 
 from barnabas.connect.changes.headers import COLUMNS
@@ -16,6 +17,7 @@ pytestmark = pytest.mark.long
 class LakeTarget(Target):
     table, evolution = TABLE, "iceberg.tables.evolve-schema-enabled"
     appending = (("iceberg.tables.upsert-mode-enabled", False),)
+    knows_each_writer = False
 
     def __init__(self, lake):
         self.lake = lake
@@ -27,6 +29,10 @@ class LakeTarget(Target):
 
     def rows(self, *columns):
         return sorted(tuple(row[name] for name in columns) for row in self.lake.rows())
+
+    def intrude(self, *ids):
+        table = self.lake.catalog.load_table(TABLE)
+        table.append(pyarrow.Table.from_pylist([{"id": it} for it in ids], table.schema().as_arrow()))
 
     def leftovers(self):
         return list(self.lake.folder.rglob("*-keys.parquet"))

@@ -2,7 +2,7 @@
 
 A row's version is the number of the source's latest snapshot, followed by 64 bits that count the sink's writes. So an
 event from before a snapshot never replaces one from after it, whichever partition is ahead, and the rows that a
-complete snapshot has not found are those below its number.
+complete snapshot has not found are those below its number. A row without such a number is another program's.
 
 What the table has seen is stored before its rows and before any offset. One task writes all mirrors of a connector.
 Each sink has its own entry for the table, and reads those of the others before it removes rows.
@@ -335,28 +335,38 @@ class Mirror:
         table, version, is_deleted = self._table.name.sql, quoted(self._own.version), quoted(self._own.is_deleted)
         rows = f"FROM {table} FINAL WHERE NOT {is_deleted}"
         is_stale = f"{version} < toUInt128('{state.snapshot << 64}')"
+        is_removable = is_stale if state.removes_any_row(self._rules) else f"{is_stale} AND {self._is_own}"
         if self._table.columns[self._own.version] not in _WIDE:
             self._warn(f"stale rows can be removed only from a table whose {self._own.version} is a UInt128", table)
             self.seen.copied, chore = state.blocked("refused"), None
         if chore == "count":
-            [found] = await self._server.select(f"SELECT countIf({is_stale}) AS stale, count() AS total {rows}")
+            [found] = await self._server.select(f"SELECT countIf({is_removable}) AS stale, count() AS total {rows}")
             self.seen.copied = state = state.counted(int(found["stale"]), int(found["total"]))
             chore = state.chore(self._rules, is_overdue=False)
         if chore == "remove":
             self.seen.copied = state = state.removing()
             await self.save()
-            kept = ", ".join(map(quoted, (*self._own.key, *self._own.expiry)))
-            await self._server.write(
-                f"INSERT INTO {table} ({kept}, {version}, {is_deleted}) "
-                f"SELECT {kept}, {version} + 1, 1 {rows} AND {is_stale}"
-            )
-            self.seen.copied = state.clean()
+            await self._delete(is_removable)
+            has_others = bool(await self._server.select(f"SELECT 1 {rows} AND {is_stale} LIMIT 1"))
+            self.seen.copied = state.removed(has_others=has_others)
             self.seen.former_sinks |= {sink: seen.version for sink, seen in others.items()}
         elif chore == "check":
             has_stale_rows = await self._server.select(f"SELECT 1 {rows} AND {is_stale} LIMIT 1")
             self.seen.copied = state.blocked("found") if has_stale_rows else state.clean()
         self._stall_timer.renew()
         await self.save()
+
+    @property
+    def _is_own(self) -> str:
+        return f"{quoted(self._own.version)} >= toUInt128('{1 << 64}')"
+
+    async def _delete(self, condition: str) -> None:
+        table, version, is_deleted = self._target.name.sql, quoted(self._own.version), quoted(self._own.is_deleted)
+        kept = ", ".join(map(quoted, (*self._own.key, *self._own.expiry)))
+        await self._server.write(
+            f"INSERT INTO {table} ({kept}, {version}, {is_deleted}) "
+            f"SELECT {kept}, {version} + 1, 1 FROM {table} FINAL WHERE NOT {is_deleted} AND {condition}"
+        )
 
 
 async def register(table: Table, state: StateTable) -> None:

@@ -73,7 +73,7 @@ class ClickHouseSink(TargetTableSink, Sink[ClickHouseSettings]):
         self._targets: dict[TableName, TargetTable] = {}
         self._registered: set[TableName] = set()
         self._mirrors: dict[TableName, Mirror] = {}
-        self._states = TargetTableStates(name)
+        self._states = TargetTableStates(name, settings.stale_rows)
         self._warn = once_a_field(name)
         self._flushed_at = self.now()
         self._taken: tuple[SinkRecord, int] | None = None

@@ -49,7 +49,7 @@ class IcebergSink(TargetTableSink, Sink[IcebergSettings]):
 
     @cached_property
     def _states(self) -> TargetTableStates:
-        return TargetTableStates(self.settings.name)
+        return TargetTableStates(self.settings.name, self.settings.stale_rows)
 
     @property
     def applies_changes(self) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
 from msgspec import Struct
@@ -81,6 +81,27 @@ def as_text(database: Database, expression: str) -> str:
 
 def ask(database: Database, query: str, *parameters: object) -> list[Any]:
     return list(database.connection.exec_driver_sql(query, parameters))
+
+
+def key_range(
+    database: Database, names: Sequence[str], after: Sequence[object] | None, end: Sequence[object] | None
+) -> tuple[list[str], list[object]]:
+    """The conditions for the keys above `after` and up to `end`, and their parameters."""
+    tests, values = [], list[object]()
+    mark = "?" if database.dialect == "sqlite" else "%s"
+    for key, sign in (after, ">"), (end, "<="):
+        if key is None:
+            continue
+        if database.dialect == "mariadb":  # it uses no index to compare rows
+            test = f"{names[-1]} {sign} %s"
+            for name in reversed(names[:-1]):
+                test = f"({name} {sign[0]} %s OR {name} = %s AND {test})"
+            values += [value for value in key for _ in range(2)][:-1]
+        else:
+            test = f"({', '.join(names)}) {sign} ({', '.join([mark] * len(names))})"
+            values += key
+        tests.append(test)
+    return tests, values
 
 
 def hides_rows(database: Database, table: TableName) -> bool:

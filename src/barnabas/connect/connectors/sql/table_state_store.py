@@ -24,9 +24,9 @@ from barnabas.connect.connectors.sql.database import Database, passes, reason
 from barnabas.connect.connectors.sql.layout import Column, quoted
 from barnabas.connect.connectors.sql.new_keys import make_primary
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
-from barnabas.connect.connectors.sql.statements import Values
+from barnabas.connect.connectors.sql.statements import Shape, Values
 from barnabas.connect.connectors.sql.tables import Row
-from barnabas.connect.connectors.sql.written_keys import Overtaken, WrittenKeys, tables_of_keys
+from barnabas.connect.connectors.sql.written_keys import Overtaken, OwnKeys, WrittenKeys, tables_of_keys
 from barnabas.connect.connectors.target_tables import UNREGISTERED, StallTimer, TargetTableStates, digest
 from barnabas.runtime.logging import FieldWarning, get_logger
 
@@ -62,9 +62,11 @@ class TableStateStore:
         self._register_at: Final[dict[TableName, float]] = {}
         self._warn_of_registry: Final = FieldWarning(_log, UNREGISTERED, connector=connector)
         self._written_keys: Final[dict[TableName, WrittenKeys]] = {}
+        self._own_keys: Final[dict[TableName, dict[Key, OwnKeys]]] = {}
+        """By the key's fields. Empty if the database refuses such a table."""
         self._untidy: Final[set[TableName]] = set()
         self._stall_timer: Final = defaultdict[TableName, StallTimer](StallTimer)
-        self.states: Final = TargetTableStates(connector)
+        self.states: Final = TargetTableStates(connector, self.rules.policy)
 
     # Before a write
 
@@ -136,11 +138,12 @@ class TableStateStore:
 
     def prepare_keys(self, table: TableName, rows: Iterable[Row]) -> None:
         """Once the table has its columns. Raises Overtaken."""
-        state = self.known[table]
+        state, shapes = self.known[table], {id(it.shape): it.shape for it in rows}.values()
+        self._prepare_own_keys(table, state, shapes)
         if not state.is_noting:
             return
         keys = self._written_keys.get(table)
-        if keys is not None and keys.has_key and all(keys.fits(it.shape) for it in rows):
+        if keys is not None and keys.has_key and all(map(keys.fits, shapes)):
             return
         keys = keys or WrittenKeys(self._database, self._table.schema, table, state)
         try:
@@ -154,7 +157,31 @@ class TableStateStore:
         self._change(table, lambda _: lost)
         raise Overtaken
 
+    def _prepare_own_keys(self, table: TableName, state: TargetTableState, shapes: Iterable[Shape]) -> None:
+        """Only `stale.rows=auto` asks who has written a row. Rows from before a new key are known by the former one."""
+        if not (self._is_durable and self.rules.policy == "auto" and state.key) or self._own_keys.get(table) == {}:
+            return
+        keys = self._own_keys.get(table, {}).get(state.key)
+        if keys is not None and keys.has_key and all(map(keys.fits, shapes)):
+            return
+        own = {it: OwnKeys(self._database, self._table.schema, table, it) for it in _keys_in_use(state)}
+        try:
+            for keys in own.values():
+                keys.prepare()
+        except exc.DBAPIError as error:
+            self._complain(table, error)
+            own = {}
+        self._own_keys[table] = own
+
     # In the write's transaction
+
+    def is_own(self, table: TableName) -> str:
+        """The condition that the sink is known to have written a row."""
+        return " OR ".join(it.has_row() for it in self._own_keys.get(table, {}).values()) or "1 = 0"
+
+    def prune_own_keys(self, table: TableName) -> None:
+        for keys in self._own_keys.get(table, {}).values():
+            keys.prune()
 
     def lock(self, table: TableName) -> TargetTableState:
         """Raises Overtaken."""
@@ -180,6 +207,8 @@ class TableStateStore:
     def record_keys(self, table: TableName, events: Sequence[tuple[LatestSnapshot, Row, bool]]) -> TargetTableState:
         """Each event says whether it is a patch that found no row. Returns the state after the commit."""
         state = old = self.known[table]
+        if own := self._own_keys.get(table, {}).get(state.key):
+            own.follow(row[:2] for _, row, _ in events)
         for are_read in (True, False) if state.is_noting else ():
             rows = [row for latest, row, _ in events if old.records_key(latest) and old.counts(latest) == are_read]
             for key, keys in _by_key(rows).items():
@@ -248,16 +277,16 @@ class TableStateStore:
         keys = self._written_keys[table]
 
         def swept(state: TargetTableState) -> TargetTableState:
-            if chore == "count":
-                self._stall_timer[table].renew()
-                return state.counted(*keys.count())
-            # an older event may write behind the position that was reached, so this takes one lock
+            self._stall_timer[table].renew()
             if chore == "check":
-                while (is_clean := keys.sweep(removes=False)) is None:
-                    pass
-                self._stall_timer[table].renew()
-                return state.clean() if is_clean else state.blocked("found")
-            return state.clean() if keys.sweep(removes=True) else state.removing()
+                return state.blocked("found") if keys.has_stale_rows() else state.clean()
+            is_own = "1 = 1" if state.removes_any_row(self.rules) else self.is_own(table)
+            if chore == "count":
+                return state.counted(*keys.count(is_own))
+            if not keys.remove_some(is_own):
+                return state.removing()
+            self.prune_own_keys(table)
+            return state.removed(has_others=keys.has_stale_rows())
 
         try:
             self._change(table, swept)
@@ -276,8 +305,10 @@ class TableStateStore:
             names = tables_of_keys(database, self._table.schema, table)
             with connection.begin():
                 state = self._read(table, shares=True)
-            needed = state and state.is_noting and WrittenKeys(database, self._table.schema, table, state).name
-            for name in (it for it in names if it != needed):
+            needed = [OwnKeys(database, self._table.schema, table, it).name for it in _keys_in_use(state)]
+            if state and state.is_noting:
+                needed.append(WrittenKeys(database, self._table.schema, table, state).name)
+            for name in (it for it in names if it not in needed):
                 with connection.begin():
                     connection.exec_driver_sql(f"DROP TABLE IF EXISTS {quoted(database, *name)}", ())
             if state and state.former_key and state.settled >= state.removal > 0:
@@ -326,6 +357,8 @@ class TableStateStore:
     def remember(self, table: TableName, state: TargetTableState) -> None:
         """Only what is committed."""
         old, self.known[table] = self.known.get(table), state
+        if _keys_in_use(old) != _keys_in_use(state):
+            self._own_keys.pop(table, None)
         if old is None or old.key_set != state.key_set:
             self._written_keys.pop(table, None)
             if self._is_durable and state.snapshot and (state.removal or old):
@@ -334,6 +367,12 @@ class TableStateStore:
 
     def _row(self, table: TableName) -> sql.ColumnElement[bool]:
         return self._table.c.target == str(table)
+
+
+def _keys_in_use(state: TargetTableState | None) -> list[Key]:
+    if state is None or not state.key:
+        return []
+    return [state.key, state.former_key] if state.former_key and state.settled < state.removal else [state.key]
 
 
 def _stage(state: TargetTableState) -> TargetTableState:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import Final
 from uuid import uuid4
 
+import msgspec
 from pyiceberg.exceptions import CommitFailedException
 from pyiceberg.manifest import (
     DataFile,
@@ -26,6 +27,8 @@ from pyiceberg.table.refs import MAIN_BRANCH, SnapshotRefType
 from pyiceberg.table.snapshots import Operation, Snapshot, SnapshotSummaryCollector, Summary, update_snapshot_summaries
 
 from barnabas.connect.api import FatalError
+from barnabas.connect.api.tables import Doubt
+from barnabas.connect.connectors.iceberg.mirror.audit import AUDIT, Audit, audit_of
 
 _FEW_ENTRIES: Final = 100
 _SMALL_MANIFESTS: Final = 8
@@ -47,6 +50,8 @@ class Snapshots:
         self.last_id: int | None = None
         self.live: dict[str, DataFile] = {}
         """By path, the data files and the delete files."""
+        self.doubt: Doubt | None = None
+        """The next commit stores it."""
 
     def follow(self, table: Table) -> None:
         if table.format_version != 2:
@@ -70,8 +75,11 @@ class Snapshots:
         offsets: Mapping[str, str],
         properties: Mapping[str, str],
         others: Sequence[str] = (),
+        *,
+        owns_all: bool = False,
     ) -> None:
-        """`others` are more files that are of no use without this commit.
+        """`others` are more files that are of no use without this commit. `owns_all` says that the sink has written
+        all rows that the commit leaves.
 
         Raises CommitFailedException if the table has another snapshot or schema than at `follow`.
         """
@@ -91,12 +99,14 @@ class Snapshots:
                 "schema-id": metadata.current_schema_id,
             }
         )
+        found = audit_of(metadata)
+        audit = msgspec.json.encode(Audit(sequence, found.has_others and not owns_all, self.doubt or found.doubt))
         head = {"ref-name": MAIN_BRANCH, "type": SnapshotRefType.BRANCH, "snapshot-id": id}
         retention = metadata.refs[MAIN_BRANCH].model_dump() if MAIN_BRANCH in metadata.refs else {}
         updates = (
             update.AddSnapshotUpdate(snapshot=snapshot),
             update.SetSnapshotRefUpdate.model_validate(retention | head),
-            update.SetPropertiesUpdate(updates={**offsets, **properties}),
+            update.SetPropertiesUpdate(updates={**offsets, **properties, AUDIT: audit.decode()}),
         )
         requirements = (
             update.AssertTableUUID(uuid=metadata.table_uuid),
@@ -114,6 +124,7 @@ class Snapshots:
                 for path in (location, *written, *others, *(it.file_path for it in added)):
                     table.io.delete(path)
             raise
+        self.doubt = None
 
     def _next_manifests(
         self, table: Table, id: int, added: Sequence[DataFile], removed: Set[str]

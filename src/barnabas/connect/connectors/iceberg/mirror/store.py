@@ -23,6 +23,7 @@ from barnabas.connect.changes.target_table_state import Chore, Rules, TargetTabl
 from barnabas.connect.connectors.cautions import Warn
 from barnabas.connect.connectors.iceberg.columns import aliases_in, other_names
 from barnabas.connect.connectors.iceberg.mirror import written_keys
+from barnabas.connect.connectors.iceberg.mirror.audit import audit_of
 from barnabas.connect.connectors.iceberg.mirror.compaction import by_partition, crowded, data_to_merge, one_round
 from barnabas.connect.connectors.iceberg.mirror.files import Files, projected, taken, with_column
 from barnabas.connect.connectors.iceberg.mirror.index import Index, keys_of
@@ -135,7 +136,7 @@ class Store:
                 state = state.having_lagged()
             state = _with_holes(state, outcome, replaced, waiting.marks)
             properties |= written_keys.as_properties(state, written[0] if written else last)
-        self._snapshots.commit(table, operation, added, removed, offsets, properties, written)
+        self._snapshots.commit(table, operation, added, removed, offsets, properties, written, owns_all=outcome.empties)
         if not (last and state and state.is_noting):
             written_keys.delete(table, older)
 
@@ -184,17 +185,23 @@ class Store:
             new = self._with_written_keys(table, files, new, last)
             if new.is_noting and not self.key and self._snapshots.live:
                 return  # only a record with a key can name the id columns
+            spares_all = audit_of(table.metadata).has_others and not new.removes_any_row(self._rules)
+            was_noting = new.is_noting
             if new.is_noting and chore == "count":
-                new = new.counted(*self._indexed(files).count()) if self.key else new.clean()
+                new = new.counted(*self._indexed(files).count()) if self.key and not spares_all else new.removing()
                 chore = "remove" if new.floor == new.snapshot else None
             if new.is_noting and chore:
                 if self.key:
                     stale, reached = self._indexed(files).stale(reached, STALE_AT_ONCE if chore == "remove" else 1)
-                new = new.clean() if not stale else new.removing() if chore == "remove" else new.blocked("found")
-            added = list(self._write_deletes(files, stale)) if chore == "remove" else []
+                if chore == "check":
+                    new = new.blocked("found") if stale else new.clean()
+                else:
+                    new = new.removing() if stale and not spares_all else new.removed(has_others=bool(stale))
+            added = list(self._write_deletes(files, stale)) if chore == "remove" and not spares_all else []
             if added or new != state:
                 operation = Operation.DELETE if added else Operation.APPEND
-                self._snapshots.commit(table, operation, added, set(), {}, written_keys.as_properties(new, last))
+                properties, is_clean = written_keys.as_properties(new, last), was_noting and not new.is_noting
+                self._snapshots.commit(table, operation, added, set(), {}, properties, owns_all=is_clean)
             if not (last and new.is_noting):
                 written_keys.delete(table, older)
             if not added:
