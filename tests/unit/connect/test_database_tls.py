@@ -2,7 +2,9 @@
 
 import pytest
 
+from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
 from barnabas.connect.connectors.database_tls import tls_for
+from barnabas.connect.connectors.iceberg.settings import IcebergSettings
 from barnabas.connect.connectors.mongodb.settings import MongodbSettings
 
 
@@ -36,3 +38,26 @@ def test_a_named_ca_is_always_checked():
 def test_mongodb_follows_the_rule(address, more, expected):
     config = {"mongodb.connection.string": f"mongodb://{address}", "topic.prefix": "shop", **more}
     assert MongodbSettings.parse(config).tls().level == expected
+
+
+@pytest.mark.parametrize(
+    ("config", "expected"),
+    [
+        ({"hostname": "127.0.0.1"}, False),
+        ({"hostname": "127.0.0.1", "ssl.truststore.location": "ca.pem"}, True),
+        ({"hostname": "db.invalid"}, True),
+        ({"hostname": "db.invalid", "ssl": "false"}, False),
+    ],
+)
+def test_clickhouse_follows_the_rule(config, expected):
+    assert ClickHouseSettings.parse(config).uses_tls == expected
+
+
+@pytest.mark.parametrize(
+    ("address", "mode"),
+    [("127.0.0.1/db", "prefer"), ("db.invalid/db", "verify-full"), ("db.invalid/db?sslmode=disable", "disable")],
+)
+def test_icebergs_catalog_follows_the_rule(address, mode):
+    config = {"iceberg.tables": "a.b", "iceberg.catalog.type": "jdbc", "iceberg.catalog.warehouse": "file:///lake"}
+    settings = IcebergSettings.parse(config | {"name": "lake", "iceberg.catalog.uri": f"postgresql://ada@{address}"})
+    assert f"sslmode={mode}" in settings.properties()["uri"]

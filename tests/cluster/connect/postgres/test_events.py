@@ -189,11 +189,11 @@ def test_rows_do_not_share_a_key_when_the_stream_lacks_a_generated_part_of_it(po
         assert [record.key for record in watcher.drain()] == [None, None]
 
 
-@pytest.mark.parametrize(("reviewed", "digits"), [("", None), ("public.t.digits", "123")])
-def test_a_change_lacks_a_column_that_is_generated_from_a_hidden_one(postgres, reviewed, digits):
+@pytest.mark.parametrize(("reviewed", "digits"), [("", []), ("public.t.digits", ["123"])])
+def test_a_column_that_is_generated_from_a_hidden_one_needs_approval(postgres, reviewed, digits):
     generated = "digits text GENERATED ALWAYS AS (replace(ssn, '-', '')) STORED"
     postgres.sql(f"CREATE TABLE t (id int PRIMARY KEY, ssn text, {generated})")
     with Watcher(postgres, {"column.exclude.list": "public.t.ssn", "column.reviewed.list": reviewed}) as watcher:
         watcher.drain()
         postgres.sql("INSERT INTO t VALUES (1, '1-23')")
-        assert [record.value["after"].get("digits") for record in watcher.drain()] == [digits]
+        assert [record.value["after"].get("digits") for record in watcher.drain()] == digits

@@ -9,7 +9,6 @@ from barnabas.connect.connectors.capture.incremental.state import Job, State
 from tests.support.connect.debezium.in_a_driver import PARTITION, Watcher, reset, summary
 from tests.support.connect.debezium.signals import LATER, ask, finish
 from tests.support.connect.migrations.watching import REPAIRS, look, settle
-from tests.support.logs import capture_logs
 
 TABLE = "CREATE TABLE t (id int PRIMARY KEY, v text, secret text); INSERT INTO t VALUES (1, 'a', 'clear');"
 STARS = "column.mask.with.3.chars"

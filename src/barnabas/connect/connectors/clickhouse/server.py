@@ -13,7 +13,7 @@ from barnabas.connect.api import RetriableError
 from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
 from barnabas.connect.connectors.clickhouse.statements import TableName, literal
 from barnabas.connect.connectors.clickhouse.tables import Table
-from barnabas.connect.connectors.http_client import HttpClient, tls_context
+from barnabas.connect.connectors.http_client import HttpClient, NoResponse, tls_context
 from barnabas.net.addresses import host_port_text
 
 _CODE: Final = re.compile(r"Code: (\d+)")
@@ -65,6 +65,8 @@ class Server:
         )
         self._known: set[str] = set()
         self.is_current = False
+        self.has_failed = False
+        """Whether a request has gone without a response of ClickHouse's since the caller has reset this."""
         self.zone = "UTC"
         self.last_columns: Final[dict[TableName, dict[str, str]]] = {}
 
@@ -139,9 +141,16 @@ class Server:
     async def _post(self, body: bytes, settings: Mapping[str, str], seconds: float) -> bytes:
         forced = {name: value for name, value in _FORCED.items() if name in self._known}
         query = {**settings, **forced, "wait_end_of_query": "1"}
-        response = await self._client.request(
-            "POST", self._url, seconds=seconds, max_bytes=_MAX_RESPONSE_BYTES, params=query, content=body
-        )
+        had_failed, self.has_failed = self.has_failed, True
+        try:
+            response = await self._client.request(
+                "POST", self._url, seconds=seconds, max_bytes=_MAX_RESPONSE_BYTES, params=query, content=body
+            )
+        except NoResponse as error:
+            if not self._known:  # the server has never answered
+                error.args = (self._settings.tls.explained(error),)
+            raise
+        self.has_failed = had_failed or (response.status != 200 and not _CODE.search(response.text))
         if response.status != 200 or "X-ClickHouse-Exception-Code" in response.headers:
             raise ServerError(response.status, response.text, after=response.retry_after)
         return response.body

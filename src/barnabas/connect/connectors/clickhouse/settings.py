@@ -13,6 +13,7 @@ from barnabas.connect.api import SettingError, Settings, setting
 from barnabas.connect.changes.target_table_state import Policy
 from barnabas.connect.connectors.clickhouse.java_settings import HARMLESS_PROPERTY, LACKS
 from barnabas.connect.connectors.clickhouse.statements import TableName
+from barnabas.connect.connectors.database_tls import Level, Tls, tls_for
 from barnabas.connect.connectors.exact import placeholder_setting, round_fields_setting
 from barnabas.connect.connectors.target_tables import confirmed_setting, stale_rows_setting
 
@@ -35,7 +36,12 @@ class ClickHouseSettings(Settings):
 
     hostname: str = setting("The server's name or address.", group="Server")
     port: int = setting("Its port for HTTP or HTTPS.", default=8443, minimum=1, maximum=65535, group="Server")
-    uses_tls: bool = setting("Whether to use HTTPS.", name="ssl", default=False, group="Server")
+    wants_tls: bool | None = setting(
+        "Whether to use HTTPS. By default yes, except on loopback without ssl. settings.",
+        name="ssl",
+        default=None,
+        group="Server",
+    )
     ssl: dict[str, str] = setting("Kafka's ssl. settings, for HTTPS.", default={}, group="Server")
     username: str = setting("The user.", default="default", group="Server")
     password: str = setting("That user's password.", default="", secret=True, group="Server")
@@ -136,6 +142,15 @@ class ClickHouseSettings(Settings):
             database, topic = parts
         return TableName(database, self._tables.get(topic, topic))
 
+    @property
+    def tls(self) -> Tls:
+        chosen: Level | None = None if self.wants_tls is None else "host" if self.wants_tls else "off"
+        return tls_for([self.hostname], chosen, has_ca=bool(self.ssl), on_loopback="off", way_out="ssl=false")
+
+    @property
+    def uses_tls(self) -> bool:
+        return self.tls.level != "off"
+
     def check(self) -> None:
         if not _HOST.fullmatch(self.hostname):
             raise SettingError("hostname", "give a name or an address, without a scheme or a port")
@@ -143,7 +158,7 @@ class ClickHouseSettings(Settings):
             raise SettingError("proxyHost", "proxyType=HTTP needs proxyHost and proxyPort")
         if unknown := [name for name in self.tls_properties if name not in NAMES]:
             raise SettingError(unknown[0], "there is no such setting")
-        if self.ssl and not self.uses_tls:
+        if self.ssl and self.wants_tls is False:
             raise SettingError("ssl", "the settings for TLS need ssl=true")
         for pair in self.driver_properties.strip().removeprefix("?").split("&"):
             if not (HARMLESS_PROPERTY.fullmatch(pair) or (pair.lower() == "ssl=true" and self.uses_tls)):

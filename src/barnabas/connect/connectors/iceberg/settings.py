@@ -17,12 +17,13 @@ from sqlalchemy.exc import ArgumentError
 from barnabas.connect.api import FatalError, SettingError, Settings, setting
 from barnabas.connect.api.errors import as_setting_error
 from barnabas.connect.connectors import java_settings
+from barnabas.connect.connectors.database_tls import Tls
 from barnabas.connect.connectors.exact import placeholder_setting, round_fields_setting
 from barnabas.connect.connectors.iceberg.logins import AwsSigner, GoogleAccount
 from barnabas.connect.connectors.iceberg.partitions import parse_partitions
 from barnabas.connect.connectors.iceberg.properties import check_values, check_write_properties
 from barnabas.connect.connectors.iceberg.stores import ACCESS, STORES, Access, GuardedFiles
-from barnabas.connect.connectors.libpq import without_borrowing
+from barnabas.connect.connectors.libpq import libpq_tls, without_borrowing
 from barnabas.connect.connectors.target_tables import confirmed_setting, stale_rows_setting
 from barnabas.connect.transforms.patterns import TopicPattern
 from barnabas.installation import install_command
@@ -213,6 +214,18 @@ class IcebergSettings(Settings):
         if self.uses_worker:
             yield f"{_CATALOG}use-worker-identity"
 
+    @staticmethod
+    def tls_of(url: URL) -> tuple[Tls, dict[str, str]]:
+        with as_setting_error(_URI, ValueError):
+            return libpq_tls(
+                url.host or "localhost", str(url.query.get("sslmode", "")), None, "the URI's option sslmode"
+            )
+
+    def explained(self, error: Exception) -> str:
+        """The text of a failed connection to the catalog's database."""
+        url = make_url(re.sub(r"^jdbc:sqlite:", "sqlite:///", self.uri).removeprefix("jdbc:"))
+        return self.tls_of(url)[0].explained(error)
+
     def _database(self) -> URL:
         """Options of a driver could name files, or other ways to log in, so only `sslmode` is allowed."""
         try:
@@ -228,11 +241,9 @@ class IcebergSettings(Settings):
             raise SettingError(f"{_CATALOG}jdbc.user", "this database needs a user")
         url = url.set("postgresql+psycopg", user, self.password or url.password or _NO_PASSWORD)
         try:
-            options = without_borrowing({**url.query, "connect_timeout": 10})
+            options = without_borrowing({**self.tls_of(url)[1], "connect_timeout": 10})
         except ModuleNotFoundError:
             raise SettingError(_URI, f"the driver is missing: {install_command('connect-postgres')}") from None
-        if options["sslmode"] == "verify-full":
-            options["sslrootcert"] = "system"
         return url.set(query={name: str(value) for name, value in options.items() if value and name != "port"})
 
     def paths(self) -> Iterator[tuple[str, Path]]:
