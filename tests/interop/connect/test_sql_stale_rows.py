@@ -48,6 +48,24 @@ class SqlTarget(Target):
     def intrude(self, *ids):
         self.db.sql(f"INSERT INTO t (id) VALUES {', '.join(f'({it})' for it in ids)}")
 
+    def empty(self):
+        self.db.sql("DELETE FROM t")
+
+    def drop(self):
+        self.db.sql("DROP TABLE t")
+
+    def back_up(self):
+        names = "t", "barnabas_copies", "barnabas_copies_positions"
+        for name in names:
+            self.db.sql(f"CREATE TABLE saved_{name} AS SELECT * FROM {name}")
+
+        def restore():
+            for name in names:
+                self.db.sql(f"DELETE FROM {name}")
+                self.db.sql(f"INSERT INTO {name} SELECT * FROM saved_{name}")
+
+        return restore
+
     def leftovers(self):
         return [name for (name,) in self.db.sql(TABLES[self.kind]) if name.startswith("barnabas_keys")]
 
@@ -124,6 +142,27 @@ def test_a_table_that_has_got_the_new_key_by_hand_stays_as_it_is(copy):
         table.key = ("name",)
         copy.send(driver, *table.snapshot(*rows(2)))
     assert copy.ids() == [2]
+
+
+@pytest.mark.parametrize("is_quiet", [False, True])
+def test_a_restore_under_a_running_sink_raises_a_doubt(copy, is_quiet):
+    table = CapturedTable(partitions=1)
+    with copy.driver() as driver:
+        copy.send(driver, *filled(table, 1))
+        restore = copy.back_up()
+        copy.send(driver, *filled(table, 2))
+        restore()
+        copy.wait(driver) if is_quiet else driver.put(filled(table, 3))
+        assert "t" in driver.task.doubts
+
+
+@pytest.mark.parametrize("copy", ["postgresql", "sqlite"], indirect=True)
+def test_another_table_of_the_same_name_raises_a_doubt(copy):
+    with copy.driver() as driver:
+        copy.send(driver, *filled(CapturedTable(), 1, 2))
+        copy.db.sql("ALTER TABLE t RENAME TO former")
+        copy.db.sql("CREATE TABLE t AS SELECT * FROM former WHERE id = 1")
+        assert "not the table" in copy.reopen(driver).reason
 
 
 def test_consent_to_a_large_removal_spares_the_rows_of_another_program(copy):

@@ -16,7 +16,8 @@ from tests.support.connect.drawn_copies import draw_history, draw_reads
 class Target:
     """A subclass has `table`, `appending`, `driver(config, name)`, `rows(*columns)` and `leftovers()`.
 
-    With `intrude(*ids)`, another program adds rows.
+    With `intrude(*ids)`, another program adds rows. `empty()` and `drop()` do that to the table. `back_up()` returns a
+    function that restores all of the sink's tables.
     """
 
     knows_each_writer = True
@@ -36,6 +37,16 @@ class Target:
     def wait(self, driver):
         self.now += TIMEOUT
         driver.tick()
+
+    def reopen(self, driver):
+        """Start again as a worker does. Returns the table's doubt."""
+        driver.restart()
+        driver._context.assignment |= set(driver.committed)
+        driver.task.expect(driver.committed)
+        driver._call(driver.task.reopen, "t", [self.table])
+        driver._call(driver.task.open, list(driver.committed))
+        driver.tick()
+        return driver.task.doubts.get(self.table)
 
     def state(self, driver):
         return driver.task.table_states.get(self.table)
@@ -224,6 +235,29 @@ class Cases:
             copy.send(driver, *table.snapshot(*rows(1, 9)))
             copy.send(driver, *table.snapshot(*rows(1)))
             assert (copy.ids(), copy.state(driver).state) == ([1], "in sync")
+
+    def test_a_start_alone_raises_no_doubt(self, copy):
+        table = CapturedTable()
+        with copy.driver() as driver:
+            driver.put(filled(table, 1, 2))
+            driver.positions["t", 0] += 1  # a transaction's marker
+            copy.send(driver)
+            assert copy.reopen(driver) is None
+
+    @pytest.mark.parametrize("mishap", ["restore", "empty", "drop"])
+    def test_a_target_that_has_lost_rows_is_doubted_once(self, copy, mishap):
+        table = CapturedTable()
+        with copy.driver() as driver:
+            copy.send(driver, *filled(table, 1, 2))
+            harm = copy.back_up() if mishap == "restore" else getattr(copy, mishap)
+            copy.send(driver, *filled(table, 3))
+            assert not driver.task.doubts
+            harm()
+            doubt = copy.reopen(driver)
+            assert None not in (doubt, copy.state(driver))
+            if mishap != "drop":
+                copy.send(driver, *filled(table, 4))
+            assert copy.reopen(driver) == doubt
 
     def test_a_second_database_with_the_same_prefix_loses_no_rows(self, copy):
         east, west = CapturedTable(), CapturedTable()

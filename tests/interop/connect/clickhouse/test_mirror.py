@@ -42,6 +42,24 @@ class Mirrored(Target):
     def intrude(self, *ids):
         self.db.sql(f"INSERT INTO $.t (id) VALUES {', '.join(f'({it})' for it in ids)}")
 
+    def empty(self):
+        self.db.sql("TRUNCATE TABLE $.t")
+
+    def drop(self):
+        self.db.sql("DROP TABLE $.t")
+
+    def back_up(self):
+        names = "t", "barnabas_connect_state"
+        for name in names:
+            self.db.sql(f"CREATE TABLE $.saved_{name} ENGINE = Memory AS SELECT * FROM $.{name}")
+
+        def restore():
+            for name in names:
+                self.db.sql(f"TRUNCATE TABLE $.{name}")
+                self.db.sql(f"INSERT INTO $.{name} SELECT * FROM $.saved_{name}")
+
+        return restore
+
     def leftovers(self):
         """The noted keys expire."""
         return self.db.rows("SELECT name FROM $.barnabas_connect_state WHERE name LIKE 'key/%' AND NOT expires")

@@ -34,6 +34,16 @@ class LakeTarget(Target):
         table = self.lake.catalog.load_table(TABLE)
         table.append(pyarrow.Table.from_pylist([{"id": it} for it in ids], table.schema().as_arrow()))
 
+    def empty(self):
+        self.lake.catalog.load_table(TABLE).delete()
+
+    def drop(self):
+        self.lake.catalog.drop_table(TABLE)
+
+    def back_up(self):
+        location = self.lake.catalog.load_table(TABLE).metadata_location
+        return lambda: (self.drop(), self.lake.catalog.register_table(TABLE, location))
+
     def leftovers(self):
         return list(self.lake.folder.rglob("*-keys.parquet"))
 
@@ -46,6 +56,17 @@ def copy(lake, monkeypatch):
 
 class TestCopiedAgain(Cases):
     pass
+
+
+def test_a_rollback_raises_a_doubt(copy):
+    table = CapturedTable()
+    with copy.driver() as driver:
+        copy.send(driver, *filled(table, 1))
+        first = copy.lake.catalog.load_table(TABLE).current_snapshot().snapshot_id
+        copy.send(driver, *filled(table, 2))
+        copy.lake.catalog.load_table(TABLE).manage_snapshots().rollback_to_snapshot(first).commit()
+        copy.send(driver, *filled(table, 3))
+        assert (copy.ids(), TABLE in driver.task.doubts) == ([1, 3], True)
 
 
 def test_a_key_may_become_text_in_the_middle_of_a_snapshot(copy):

@@ -56,6 +56,10 @@ class Mark(Struct):
     committed: int = 0
     tables: dict[str, Progress] = {}
 
+    @property
+    def reached(self) -> int:
+        return max(self.committed, *(max(it.end, it.planned) for it in self.tables.values()), 0)
+
 
 class Row(Struct, gc=False):
     record: SinkRecord

@@ -20,6 +20,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.decoder import ChangeEvent, EventDecoder, Pattern
 from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.changes.events import from_plain
@@ -46,7 +47,7 @@ from barnabas.connect.connectors.clickhouse.tables import Layout, MirrorColumns,
 from barnabas.connect.connectors.clickhouse.target import CannotFollow, TargetTable
 from barnabas.connect.connectors.clickhouse.values import MISFITS, Target, arguments, encoder, unsized
 from barnabas.connect.connectors.exact import known_schema, with_true_row
-from barnabas.connect.connectors.target_tables import StallTimer, digest
+from barnabas.connect.connectors.target_tables import EMPTY, REPLACED, StallTimer, digest
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.data.errors import MissingKey
 
@@ -66,6 +67,7 @@ class Seen(Struct):
     copied: TargetTableState | None = None
     former_sinks: dict[str, int] = {}
     """The user has let a repair remove their rows. Each counts again once its entry has another version."""
+    doubt: Doubt | None = None
 
 
 class Mirror:
@@ -101,6 +103,14 @@ class Mirror:
             return False
         await self._load(table)
         return True
+
+    async def inspect(self, mark: str) -> None:
+        """Doubt a table that the sink has written to, if that is gone or empty."""
+        await self._target.refresh()
+        if not await self.resume() or not await self._server.select(f"SELECT 1 FROM {self._target.name.sql} LIMIT 1"):
+            self.seen.doubt = Doubt(EMPTY, mark)
+        elif self.seen.copied is None:
+            self.seen.doubt = Doubt(REPLACED, mark)
 
     def expect(self, batch: Sequence[SinkRecord]) -> None:
         """These records come next, so one query can serve them all."""

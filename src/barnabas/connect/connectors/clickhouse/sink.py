@@ -13,6 +13,7 @@ from typing import Any, Final
 import msgspec
 
 from barnabas.connect.api import RetriableError, SettingError, Sink, TopicPartition
+from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.events import is_change_event
 from barnabas.connect.changes.headers import COPY, PREFIX
 from barnabas.connect.changes.target_table_state import is_empty_snapshot
@@ -27,12 +28,13 @@ from barnabas.connect.connectors.clickhouse.statements import Insert, TableName
 from barnabas.connect.connectors.clickhouse.tables import fields_of, is_nullable
 from barnabas.connect.connectors.clickhouse.target import CannotFollow, TargetTable
 from barnabas.connect.connectors.exact import known_schema, with_true_row
-from barnabas.connect.connectors.target_tables import UNREGISTERED, TargetTableSink, TargetTableStates
+from barnabas.connect.connectors.target_tables import BEHIND, UNREGISTERED, TargetTableSink, TargetTableStates, digest
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.connect.data.errors import MissingKey
 from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger(__name__)
+_CHECK_SECONDS: Final = 30.0
 _ROWS: Final = 50_000
 _LOGIN_REFUSED: Final = (192, 193, 194, 516)
 
@@ -68,7 +70,9 @@ class ClickHouseSink(TargetTableSink, Sink[ClickHouseSettings]):
         if idle := settings.idle():
             _log.warning("these settings have no effect", connector=name, settings=idle)
         tokens = iter(partial(secrets.token_hex, 16), "")
-        self._delivery = Delivery(ServerStore(server, self._state if keeps_state else None), tokens)
+        self._store = ServerStore(server, self._state if keeps_state else None)
+        self._delivery = Delivery(self._store, tokens)
+        self._check_at = 0.0
         self._batches = self._delivery.batches
         self._targets: dict[TableName, TargetTable] = {}
         self._registered: set[TableName] = set()
@@ -89,7 +93,8 @@ class ClickHouseSink(TargetTableSink, Sink[ClickHouseSettings]):
 
     async def reopen(self, topic: str, tables: Collection[str]) -> None:
         for database, _, name in (table.partition(".") for table in tables):
-            await self._resume(topic, TableName(database, name))
+            self._states.route(topic, str(table := self._target(TableName(database, name)).name), is_written=False)
+            await self._resume(topic, table)
 
     async def _resume(self, topic: str, name: TableName) -> None:
         with suppress(ServerError):  # a transform may choose another table, and `put` meets any real error
@@ -97,9 +102,37 @@ class ClickHouseSink(TargetTableSink, Sink[ClickHouseSettings]):
                 self._states.route(topic, str(name), is_written=False)
 
     async def open(self, partitions: Sequence[TopicPartition]) -> None:
+        await self._check_targets(partitions, inspects=True)
         await self._delivery.open({partition: self._mark_name(partition) for partition in partitions})
         for topic in {topic for topic, _ in partitions} if self.settings.mirrors else ():
             await self._resume(topic, self.settings.table_of(topic))
+
+    async def _check_targets(self, partitions: Collection[TopicPartition], *, inspects: bool) -> None:
+        """Doubt the mirrors if the server has lost writes, as after a restore. New marks would hide that."""
+        known = {**self._states.expected, **self.context.committed} if self.settings.mirrors else {}
+        if not (committed := {it: known[it] for it in partitions if known.get(it)}):
+            return
+        marks = await self._store.marks([self._mark_name(it) for it in committed])
+        for topic in {topic for topic, _ in committed}:
+            own = {it: at for it, at in sorted(committed.items()) if it[0] == topic}
+            reached = {it: marks[name].reached for it in own if (name := self._mark_name(it)) in marks}
+            for name in self._states.all_tables_of(topic):
+                database, _, table = name.partition(".")
+                mirror = self._mirrors[self._target(TableName(database, table)).name]
+                if inspects:
+                    await mirror.inspect(digest(own))
+                if lost := [(it, at) for it, at in own.items() if reached.get(it, 0) < at]:
+                    mirror.seen.doubt = Doubt(BEHIND, digest(lost))
+                if mirror.seen.doubt:
+                    self._states.doubt(name, mirror.seen.doubt)
+                    await mirror.save()
+
+    async def _check_server(self) -> None:
+        """A quiet sink sends nothing that could fail during an outage, so it also looks from time to time."""
+        assert self._server is not None
+        if self._server.has_failed or self.now() >= self._check_at:
+            await self._check_targets(self.context.assignment, inspects=self._server.has_failed)
+            self._server.has_failed, self._check_at = False, self.now() + _CHECK_SECONDS
 
     def _mark_name(self, partition: TopicPartition) -> str:
         return f"partition/{partition[0]}/{partition[1]}/{self.context.topic_id(partition[0]).hex()}"
@@ -224,6 +257,7 @@ class ClickHouseSink(TargetTableSink, Sink[ClickHouseSettings]):
         return layout.insert, layout.joined(layout.cells(row))
 
     async def tick(self) -> None:
+        await self._check_server()
         if not len(self._batches) and not self._delivery.refused:
             self._confirm()
             await self._delivery.save()
@@ -233,6 +267,7 @@ class ClickHouseSink(TargetTableSink, Sink[ClickHouseSettings]):
 
     async def flush(self, offsets: Mapping[TopicPartition, int]) -> Mapping[TopicPartition, int]:
         delivery = self._delivery
+        await self._check_server()
         if not self._batches.planned:
             self._confirm()
         for mirror in self._mirrors.values():
@@ -260,6 +295,8 @@ class ClickHouseSink(TargetTableSink, Sink[ClickHouseSettings]):
             except RetriableError as error:
                 _log.warning("the last commit is not noted", connector=self.context.connector, reason=str(error))
         self._batches.close(set(partitions))
+        for partition in partitions:
+            self._states.expected.pop(partition, None)
         if not self._batches.marks:
             self._forget_tables()
         self._states.keep_only(topic for topic, _ in self.context.assignment.difference(partitions))
@@ -282,6 +319,8 @@ class ClickHouseSink(TargetTableSink, Sink[ClickHouseSettings]):
             await mirror.tend(self.now(), self._states.whole(str(name), mirror.seen.copied))
             if mirror.seen.copied is not None:
                 self._states.set(str(name), mirror.seen.copied)
+                if mirror.seen.doubt:
+                    self._states.doubt(str(name), mirror.seen.doubt)
 
 
 def _plain(record: SinkRecord, target: TargetTable) -> tuple[Insert, bytes] | None:

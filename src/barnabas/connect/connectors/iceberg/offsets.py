@@ -47,6 +47,11 @@ def id_key(key: str) -> str:
     return key.replace(".offset:", ".topic-id:", 1)
 
 
+def passed_key(key: str) -> str:
+    """The property with the group's offset after a commit. It lies beyond markers, and records of other tables."""
+    return key.replace(".offset:", ".passed:", 1)
+
+
 def stored(table: Table, key: str) -> Position:
     try:
         return Position(*map(int, table.properties[key].split(","))) if key in table.properties else Position()

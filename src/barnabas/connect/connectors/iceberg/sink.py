@@ -17,6 +17,7 @@ from pyiceberg.table import Table
 from sqlalchemy.exc import IntegrityError
 
 from barnabas.connect.api import ConnectError, Sink, TopicPartition
+from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.decoder import field_at
 from barnabas.connect.changes.events import is_change_event
 from barnabas.connect.changes.headers import COPY
@@ -34,7 +35,7 @@ from barnabas.connect.connectors.iceberg.patches import patch_pyiceberg
 from barnabas.connect.connectors.iceberg.retyping import retype
 from barnabas.connect.connectors.iceberg.settings import TABLE_NAME, IcebergSettings
 from barnabas.connect.connectors.iceberg.target import Target
-from barnabas.connect.connectors.target_tables import TargetTableSink, TargetTableStates
+from barnabas.connect.connectors.target_tables import EMPTY, REPLACED, TargetTableSink, TargetTableStates
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.connect.data.errors import MissingKey
 from barnabas.connect.data.text import scalar_text
@@ -60,15 +61,30 @@ class IcebergSink(TargetTableSink, Sink[IcebergSettings]):
         return bool(self.settings.route_field)
 
     def reopen(self, topic: str, tables: Collection[str]) -> None:
-        assert self._catalog is not None
+        assigned = (it for it in self.context.assignment if it[0] == topic and it not in self._taken)
+        committed = {it: at for it in assigned if (at := self._states.expected.get(it))}
         for name in tables:
-            with asking_the_catalog(), suppress(NoSuchTableError):
-                if name not in self._targets:
-                    table = self._catalog.load_table(name)
-                    if not keys_in(table.properties, self.settings.name):
-                        continue
-                    self._targets[name] = Mirror(table, self.settings, retype, self.settings.id_columns_of(name))
+            with asking_the_catalog():
+                found = self._targets.get(name) or self._reopened(name)
+                if isinstance(found, Mirror):
+                    self._targets[name] = found
+                    found.check_offsets(committed)
+                elif isinstance(found, str) and (self.settings.dynamic or name in self.settings.tables):
+                    self._states.doubt(name, Doubt(found, str(sorted(committed.values()))))
+                else:
+                    continue
                 self._states.route(topic, name, is_written=False)
+
+    def _reopened(self, name: str) -> Mirror | str:
+        """Or why the table that the sink has written to is not there."""
+        assert self._catalog is not None
+        try:
+            table = self._catalog.load_table(name)
+        except NoSuchTableError:
+            return EMPTY
+        if not keys_in(table.properties, self.settings.name):
+            return REPLACED
+        return Mirror(table, self.settings, retype, self.settings.id_columns_of(name))
 
     def check_offsets(self, offsets: Mapping[TopicPartition, int | None]) -> None:
         """A task skips what a table's offsets say that it has, so those must follow."""
@@ -113,6 +129,7 @@ class IcebergSink(TargetTableSink, Sink[IcebergSettings]):
     def _drop(self, partition: TopicPartition) -> None:
         self._taken.pop(partition, None)
         self._written.pop(partition, None)
+        self._states.expected.pop(partition, None)
         for target in self._targets.values():
             target.drop(partition)
 
@@ -286,8 +303,13 @@ class IcebergSink(TargetTableSink, Sink[IcebergSettings]):
                 target.tend(self.now(), self._states.whole(name, target.table_state))
                 if state := target.table_state:
                     self._states.set(name, state)
+                    if isinstance(target, Mirror) and (doubt := target.doubt):
+                        self._states.doubt(name, doubt)
 
     def flush(self, offsets: Mapping[TopicPartition, int]) -> Mapping[TopicPartition, int]:
+        for target in self._targets.values() if self._is_due() else ():
+            if isinstance(target, Mirror):
+                target.pass_over(offsets)
         with asking_the_catalog():
             self._commit_if_due()
         self._tend()

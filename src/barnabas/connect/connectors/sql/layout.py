@@ -109,6 +109,17 @@ def hides_rows(database: Database, table: TableName) -> bool:
     return database.dialect == "postgresql" and bool(ask(database, query, quoted(database, *table) % ())[0][0])
 
 
+def identity_of(database: Database, table: TableName) -> str:
+    """It changes when the table is created anew, and may when it is rewritten. Empty if there is no such table."""
+    if database.dialect == "postgresql":
+        found = ask(database, "SELECT oid FROM pg_class WHERE oid = to_regclass(%s)", quoted(database, *table) % ())
+    elif database.dialect == "mariadb":
+        found = ask(database, f"SELECT create_time FROM information_schema.tables {_IN_MARIADB}", *table)
+    else:
+        found = ask(database, "SELECT rootpage FROM sqlite_master WHERE name = ? COLLATE NOCASE", table.name)
+    return str(found[0][0]) if found else ""
+
+
 def read_layout(database: Database, table: TableName) -> Layout:
     """In the open transaction."""
     return {"postgresql": _postgresql, "mariadb": _mariadb, "sqlite": _sqlite}[database.dialect](database, table)

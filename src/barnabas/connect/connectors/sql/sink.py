@@ -19,6 +19,7 @@ from barnabas.connect.connectors.sql.bookkeeping import OffsetsTable, Truncation
 from barnabas.connect.connectors.sql.changes import Change, Changes, TableName
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
 from barnabas.connect.connectors.sql.layout import unique_in_mariadb
+from barnabas.connect.connectors.sql.positions import Positions
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Shape, Statements, Warnings
 from barnabas.connect.connectors.sql.table_state_store import TableStateStore
@@ -89,6 +90,8 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
         self._truncations = TruncationsTable(self._database, self.settings.truncations_table)
         self._state_store = TableStateStore(self._database, self.settings, self.context.connector, self._truncations)
         self._states = self._state_store.states
+        positions = f"{self.settings.copies_table}_positions"
+        self._positions = Positions(self._database, positions, self.context.connector, self._states)
         self._refresh_at, self._topics = 0.0, set[str]()
         self._last_route = "", ""
         self._keys: dict[TableName, Key] = {}
@@ -105,26 +108,39 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
     def applies_changes(self) -> bool:
         return self.settings.insert_mode == "upsert"
 
-    def tables_of(self, topic: str) -> Collection[str]:
-        return ()
-
     def reopen(self, topic: str, tables: Collection[str]) -> None:
-        """`copies.table` has the tables of each topic."""
+        for table in tables:
+            self._states.route(topic, table, is_written=False)
 
     def close(self, partitions: Sequence[TopicPartition]) -> None:
+        assert self._database is not None
+        try:
+            with self._database.attempt():
+                self._pass_over(partitions)
+        except ConnectError as error:  # the next task then has the table compared
+            _log.warning("the last commit is not noted", connector=self.context.connector, reason=str(error))
+        self._positions.close(partitions)
         self._last_route, self._topics = ("", ""), set()
         self._states.keep_only(topic for topic, _ in self.context.assignment.difference(partitions))
+
+    def _pass_over(self, partitions: Collection[TopicPartition]) -> None:
+        for partition in partitions:
+            self._positions.pass_over(partition, self.context.committed.get(partition, 0))
 
     def tick(self) -> None:
         assert self._database is not None
         assert self._state_store is not None
-        if self._state_store.is_idle or not self.context.assignment:
+        if not (self._state_store.is_durable and self.context.assignment):
             return
         with self._database.attempt(self.settings.max_retries, self.settings.retry_backoff_ms / 1000):
             topics = {topic for topic, _ in self.context.assignment}
             if self.now() >= self._refresh_at or topics != self._topics:
-                self._state_store.refresh(topics)
+                if not self._state_store.is_idle:
+                    self._state_store.refresh(topics)
+                self._positions.refresh()
                 self._refresh_at, self._topics = self.now() + _REFRESH_SECONDS, topics
+            self._positions.check(self.context.assignment)
+            self._pass_over(self.context.assignment)
             until = self.now() + _TENDING_SECONDS
             while self._state_store.tend(self.now()) and self.now() < until and not self.context.stopping:
                 pass
@@ -146,6 +162,8 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
         assert self._state_store is not None
         self._refused = {}
         events = self._with_states(self._state_store, list(self._events(records)))
+        if self._state_store.is_durable:
+            self._positions.check([_partition(records[0])])
         steps = [step for event in events for step in self._steps(event)]
         if self._offsets is not None:
             self._offsets.prepare(database.connection, self.context.connector, records[0])
@@ -263,6 +281,8 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
             if self._offsets is not None and self._refused:
                 self._offsets.store(connection, self.context.connector, records[0], self._refused)
             states = {table: self._record_keys(store, table, steps) for table in states}
+            self._positions.advance(_partition(records[0]), records[-1].offset + 1)
+        self._positions.reached[_partition(records[0])] = records[-1].offset + 1
         for table, state in states.items():
             store.remember(table, state)
 
@@ -346,6 +366,10 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
         else:
             self._write(connection, statements, alike[: len(alike) // 2])
             self._write(connection, statements, alike[len(alike) // 2 :])
+
+
+def _partition(record: SinkRecord) -> TopicPartition:
+    return record.original_topic, record.original_partition
 
 
 def _sparing_recorded(

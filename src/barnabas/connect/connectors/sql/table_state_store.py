@@ -68,6 +68,11 @@ class TableStateStore:
         self._stall_timer: Final = defaultdict[TableName, StallTimer](StallTimer)
         self.states: Final = TargetTableStates(connector, self.rules.policy)
 
+    @property
+    def is_durable(self) -> bool:
+        """Whether the sink keeps a copy, and may have tables of its own."""
+        return self._is_durable
+
     # Before a write
 
     def advance(

@@ -36,8 +36,12 @@ def audit_of(metadata: TableMetadata) -> Audit:
     is_rolled_back = ((current and current.sequence_number) or 0) < stored.sequence
     if is_rolled_back or (stored.sequence and any(map(_removes_rows, later))):
         doubt = Doubt("another program has removed rows from the target", str(stored.sequence))
-    has_rows = current is not None and (current.summary is None or current.summary["total-records"] != "0")
+    has_rows = current is not None and not is_empty(current)
     return Audit(stored.sequence, has_others and has_rows, doubt)
+
+
+def is_empty(snapshot: Snapshot) -> bool:
+    return snapshot.summary is not None and snapshot.summary["total-records"] == "0"
 
 
 def _adds_rows(snapshot: Snapshot, *, is_known: bool) -> bool:

@@ -17,6 +17,7 @@ from pyiceberg.table.metadata import TableMetadata
 from pyiceberg.table.snapshots import Operation
 
 from barnabas.connect.api import ConnectError, FatalError
+from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.changes.headers import LatestSnapshot
 from barnabas.connect.changes.target_table_state import Chore, Rules, TargetTableState, after_all
@@ -66,6 +67,13 @@ class Store:
     def close(self) -> None:
         if self._index is not None:
             self._index.close()
+
+    def doubt(self, doubt: Doubt) -> None:
+        """The next commit stores it."""
+        self._snapshots.doubt = doubt
+
+    def latest_doubt(self, table: Table) -> Doubt | None:
+        return self._snapshots.doubt or audit_of(table.metadata).doubt
 
     def key_in(self, metadata: TableMetadata) -> Sequence[int]:
         """A column gets another id with another type."""

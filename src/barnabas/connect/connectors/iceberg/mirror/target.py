@@ -16,6 +16,7 @@ from pyiceberg.table import Table
 from pyiceberg.types import NestedField, StructType
 
 from barnabas.connect.api import ConnectError, FatalError, TopicPartition
+from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.decoder import Pattern, field_at
 from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, LatestSnapshot
 from barnabas.connect.changes.target_table_state import Key, Rules, TargetTableState
@@ -26,6 +27,7 @@ from barnabas.connect.connectors.iceberg import offsets
 from barnabas.connect.connectors.iceberg.columns import arrow_schema, other_names
 from barnabas.connect.connectors.iceberg.expiry import expire
 from barnabas.connect.connectors.iceberg.mirror import defaults
+from barnabas.connect.connectors.iceberg.mirror.audit import is_empty
 from barnabas.connect.connectors.iceberg.mirror.edits import Edit, Edits, with_value
 from barnabas.connect.connectors.iceberg.mirror.files import optional
 from barnabas.connect.connectors.iceberg.mirror.outcome import Mark
@@ -35,7 +37,7 @@ from barnabas.connect.connectors.iceberg.settings import IcebergSettings
 from barnabas.connect.connectors.iceberg.state import state_in
 from barnabas.connect.connectors.iceberg.successors import present_column, present_id
 from barnabas.connect.connectors.iceberg.target import Retype, Target
-from barnabas.connect.connectors.target_tables import IN_SYNC, StallTimer, state_of
+from barnabas.connect.connectors.target_tables import BEHIND, EMPTY, IN_SYNC, StallTimer, state_of
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.data.errors import MissingKey
 
@@ -85,6 +87,7 @@ class Mirror(Target):
         """Those of the present record's key, if it is a captured one and no setting names the id columns."""
         self._last_said: object = None
         self._partitions: Final[dict[str, str]] = {}
+        self._passed: dict[str, str] = {}
         self._owes_defaults = False
 
     def _read_columns(self) -> None:
@@ -109,6 +112,30 @@ class Mirror(Target):
     @property
     def size(self) -> int:
         return super().size + _BYTES_FOR_A_KEY * sum(it.rows.count for it in self._stretches.values() if it.rows)
+
+    @property
+    def doubt(self) -> Doubt | None:
+        return self._store.latest_doubt(self._table)
+
+    def check_offsets(self, committed: Mapping[TopicPartition, int]) -> None:
+        """Doubt the table unless it has what the group has committed."""
+        table, mark = self._table.refresh(), str(sorted(committed.values()))
+        for partition, offset in sorted(committed.items()):
+            key = offsets.key_of(self._connector, partition)
+            if max(offsets.stored(table, it).offset for it in (key, offsets.passed_key(key))) < offset:
+                self._store.doubt(Doubt(BEHIND, f"{partition[1]}:{offset}"))
+        if (snapshot := table.current_snapshot()) is None or is_empty(snapshot):
+            self._store.doubt(Doubt(EMPTY, mark))
+
+    def pass_over(self, reached: Mapping[TopicPartition, int]) -> None:
+        """The group will have these offsets after the next commit."""
+        topics = {topic for topic, _ in self._stretches}
+        keys = ((offsets.key_of(self._connector, it), at) for it, at in reached.items() if it[0] in topics)
+        self._passed = {offsets.passed_key(key): str(at) for key, at in keys}
+
+    def drop(self, partition: TopicPartition) -> None:
+        super().drop(partition)
+        self._passed.pop(offsets.passed_key(offsets.key_of(self._connector, partition)), None)
 
     def check_placement(self, records: Sequence[SinkRecord], partitions: int) -> None:
         """Only one partition keeps the order of a key's changes."""
@@ -350,7 +377,7 @@ class Mirror(Target):
         waiting = Waiting(
             batch, TableSchema(*(present_column(table.metadata, it) for it in self._columns.fields)), marks
         )
-        more = {**more, **self._partitions}
+        more = {**more, **self._partitions, **self._passed}
         if any(it.action == "truncate" and it.epoch is None for it in set(marks)):
             more = {**more, _UNORDERED: "true"}
         for tries_left in reversed(range(_TRIES)):
