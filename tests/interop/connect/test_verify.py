@@ -6,6 +6,7 @@ import random
 import sqlite3
 import subprocess
 import threading
+import time
 
 import pyarrow
 import pytest
@@ -305,3 +306,41 @@ def test_the_work_ends_when_the_caller_leaves(site):
             assert any("comparing" in line for line in lines)
             assert origin.database.value(sessions) == 1
         eventually(lambda: origin.database.value(sessions) == 0)
+
+
+@pytest.fixture
+def in_turns(servers):
+    """The worker compares by itself, and often."""
+    path = servers.folder / "worker.properties"
+    before = path.read_text()
+    path.write_text(before.replace("compare.enable=false", "compare.interval.ms=500"))
+    servers.replace_worker()
+    yield
+    path.write_text(before)
+    servers.replace_worker()
+
+
+@pytest.mark.parametrize(("dialect", "kind"), [("mariadb", "postgres"), ("postgres", "iceberg")])
+def test_the_worker_repairs_a_row_by_a_key_of_several_columns(in_turns, site, dialect, kind):
+    def state():
+        tasks = site.rest.ok("GET", f"/connectors/{site.sink}/status")["tasks"]
+        return [(it["tables"], max(it["last_equal"].values())) for it in tasks if "last_equal" in it]
+
+    database = site.origins[dialect].database
+    database.sql("CREATE TABLE t (id int, name varchar(20), n int, PRIMARY KEY (id, name))")
+    database.sql("INSERT INTO t VALUES (1, 'it''s', 1), (1, 'other', 1), (2, 'it''s', 1)")
+    site.capture(dialect)
+    site.copy_to(kind, {"table.name.format": "t"} if kind != "iceberg" else {})
+    site.settle("t")
+    eventually(state, "it has had its turn")
+    unseen = "SET sql_log_bin = 0"
+    with database.connect() as connection, connection.cursor() as cursor:
+        if dialect == "postgres":
+            cursor.execute("SELECT pubname FROM pg_publication")
+            unseen = f"ALTER PUBLICATION {cursor.fetchone()[0]} SET (publish = '{{}}')"
+        cursor.execute(unseen.format("insert"))
+        cursor.execute("UPDATE t SET n = 2 WHERE id = 1 AND name != 'other'")
+        cursor.execute(unseen.format("insert, update, delete, truncate"))
+    since = time.time() * 1000 + 2000
+    eventually(lambda: any(not tables and at > since for tables, at in state()), "it is in sync again")
+    assert site.verdicts()["t"]["state"] == "equal"

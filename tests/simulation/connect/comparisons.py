@@ -16,12 +16,21 @@ from barnabas.connect.runtime.verify.standing import Claim, Difference, Repair, 
 INTERVAL = 200_000
 STEPS, CALM_STEPS = 1500, 700
 FAILED = TableState("out of sync", "its source has failed")
+QUIET = {"": 900, "crash": 20, "fail": 4, "away": 30}
+HARMED = QUIET | {"told": 6, "silent": 3, "doubt": 9, "away": 5}
+WORLDS = (
+    (QUIET, True, False),
+    (HARMED, True, False),
+    (HARMED | {"stubborn": 3}, True, False),
+    (HARMED, False, False),
+    (HARMED, True, True),
+)
+"""The weights of the events, whether repairs are allowed, and whether the table is too large for one."""
 
 
 class World:
-    def __init__(self, seed):
-        self.rng = rng = random.Random(seed)
-        self.is_allowed, self.is_too_large = rng.random() < 0.8, rng.random() < 0.2
+    def __init__(self, rng, weights, is_allowed, is_too_large):
+        self.rng, self.weights, self.is_allowed, self.is_too_large = rng, weights, is_allowed, is_too_large
         self.now, self.stored, self.counts = 1_000_000, msgspec.json.encode(Standing()), Counter()
         self.wrong, self.stubborn = set(), set()
         """No repair helps the second."""
@@ -54,9 +63,10 @@ class World:
 
     def disturb(self):
         rng, key = self.rng, self.now
-        match rng.choices(
-            ("", "told", "silent", "stubborn", "doubt", "crash", "fail", "away"), (950, 6, 3, 1, 9, 20, 4, 7)
-        )[0]:
+        weights = dict(self.weights)
+        if self.turn is not None:  # the worst moment
+            weights[""] //= 10
+        match rng.choices(list(weights), list(weights.values()))[0]:
             case "told":
                 self.wrong.add(key)
                 self.announced.add(key)
@@ -128,6 +138,7 @@ class World:
             assert self.counts["equal tables"], "untrue: in sync before a comparison"
             assert not self.failed_for, "untrue: in sync while the source has failed"
             assert self.hidden_for or not self.wrong & self.announced, "untrue: in sync after a doubt"
+            assert self.has_news or self.now - self.standing.tried_at < 2 * INTERVAL, "stuck: its turn does not come"
         elif not self.failed_for:
             assert shown.state not in ALARMS or self.was_harmed, "false alarm"
             is_fresh = self.now - self.standing.equal_at < 2 * INTERVAL
@@ -140,7 +151,11 @@ class World:
 
 def run_seed(seed):
     """AssertionError where a promise is broken."""
-    world = World(seed)
+    rng = random.Random(seed)
+    return sum((_run(World(rng, *each)) for each in WORLDS), Counter())
+
+
+def _run(world):
     world.check()
     for step in range(STEPS + CALM_STEPS):
         world.step()

@@ -56,7 +56,7 @@ class TableSummary(Struct, frozen=True):
     tables: dict[str, TableState]
     """Those that are not in sync, the worst first."""
     facts: dict[str, Facts] = {}
-    """Of each table of a sink that applies changes, and of a source's tables with a doubt or another state."""
+    """Of each table, as far as there is room."""
 
     @staticmethod
     def of(

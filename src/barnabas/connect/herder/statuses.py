@@ -88,7 +88,8 @@ def status_record(job: Job, status: Status | None) -> Pair:
 
 
 def standing_record(sink: str, table: str, standing: Standing | None) -> Pair:
-    return _TABLE.encode() + msgspec.json.encode([sink, table]), standing and msgspec.json.encode(standing)
+    key = _TABLE.encode() + msgspec.json.encode([sink, table])
+    return key, None if standing is None else msgspec.json.encode(standing)
 
 
 def topic_used(topic: str, job: Job, now_ms: int) -> Pair:

@@ -137,9 +137,11 @@ class TableClaims:
         troubles = [*states, *filter(None, (self._failure(sink, name) for name in sources))]
         for source, table in sorted(it for it in originals if it[0] in sources):
             for summary in self._summaries(source):
-                if name := next((it for it in without_prefix(table) if it in summary.facts), None):
+                if name := next((it for it in without_prefix(table) if it in summary.facts), ""):
                     doubts.update(summary.facts[name].doubts)
                     troubles.append(self._inherited(sink, source, name, summary.state_of(name)))
+                elif summary.facts:
+                    doubts.add(Doubt("its source no longer lists its table", table))
         own_alarms = [it for it in states if it.state in ALARMS]
         worst = max(own_alarms or troubles, key=badness)
         trouble = worst if worst.state != "in sync" else None if sources else _NO_SOURCE

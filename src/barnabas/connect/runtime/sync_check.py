@@ -188,7 +188,7 @@ class SyncCheck:
                 topic.is_captured = True
             elif partition[0] in trusted:
                 at = committed.get(partition)
-                topic.own[partition] = Progress(adopted_at=at and at.offset, is_late=at is None)
+                topic.own[partition] = Progress(adopted_at=at.offset if at else None, is_late=at is None)
                 self._trusted.add(partition)
             else:
                 topic.own[partition] = replace(Progress.first(starts[partition], _now()), is_late=partition[0] in begun)

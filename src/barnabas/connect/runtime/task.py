@@ -234,10 +234,9 @@ def _facts_of(attempt: Attempt, states: Mapping[str, TableState]) -> dict[str, F
     doubts = plugin.doubts if isinstance(plugin, RaisesDoubts) else {}
     keeps_rows = plugin.keeps_rows if isinstance(plugin, KeepsRows) else None
     for table, state in states.items():
-        if table in of_topics or table in doubts or state.state != "in sync":
-            facts, own = of_topics.get(table) or Facts(), [doubts[table]] if table in doubts else []
-            keeps = keeps_rows is not None and keeps_rows(table)
-            found[table] = replace(facts, state=state.state, doubts=(*own, *facts.doubts), keeps_rows=keeps)
+        facts, own = of_topics.get(table) or Facts(), [doubts[table]] if table in doubts else []
+        keeps = keeps_rows is not None and keeps_rows(table)
+        found[table] = replace(facts, state=state.state, doubts=(*own, *facts.doubts), keeps_rows=keeps)
     return found
 
 

@@ -1,5 +1,6 @@
 """ "In sync" means that the worker has compared the table: its turns, its doubts and its repairs."""
 
+import json
 import shutil
 import time
 import uuid
@@ -13,6 +14,8 @@ from tests.support.cli.command_harness import run_here
 from tests.support.connect.captured_copy import Site
 from tests.support.connect.java_worker import distributed_settings
 from tests.support.connect.workers import worker_in_thread
+from tests.support.console.browser import Browser
+from tests.support.console.running import running_console
 from tests.support.waiting import SECONDS, eventually
 
 OFTEN = {"barnabas.connect.compare.interval.ms": "300"}
@@ -155,7 +158,7 @@ def test_busy_rows_and_rows_that_are_kept_raise_no_alarm(site):
 
 def test_a_result_outlives_its_worker_and_is_the_same_on_another(kafka, postgres, tmp_path, start):
     with start() as worker:
-        copied(site := Site(kafka, worker, postgres, tmp_path))
+        copied(site := Site(kafka, worker, postgres, tmp_path), sink=ONE_TASK | {"auto.evolve": "true"})
         first = equal_at(site)
     with start() as site.worker, start() as other:
         site.postgres.sql("INSERT INTO t VALUES (11, 1)")
@@ -168,6 +171,17 @@ def test_a_result_outlives_its_worker_and_is_the_same_on_another(kafka, postgres
         site.postgres.sql("ALTER TABLE t ADD note text; UPDATE t SET is_odd = 5 WHERE id = 1")
         wait_until_equal(site, first)
     del site.admin
+
+
+def test_each_view_shows_when_a_table_was_found_equal(site, kafka):
+    copied(site)
+    lines = [line for line in site.worker.get("/metrics").text.splitlines() if f'connector="{site.sink}"' in line]
+    assert [float(it.split()[-1]) for it in lines if "last_equal" in it] == [
+        pytest.approx(equal_at(site) / 1000, abs=1)
+    ]
+    assert ['state="in_sync"' in it for it in lines if "table_state" in it] == [True]
+    with running_console(kafka.bootstrap, connect=site.worker.url) as url, Browser(url) as browser:
+        assert "1 in sync" in browser.until(f"/connectors/{site.sink}", "Last found equal").text
 
 
 def test_a_sink_shows_that_its_source_has_lost_its_slot(site):
@@ -193,9 +207,21 @@ def test_without_turns_only_the_command_says_that_a_table_is_in_sync(site):
     assert site.tables()[0]["reason"] == "1 row is missing"
 
 
+def test_a_table_that_its_source_has_dropped_is_no_longer_in_sync(site):
+    site.postgres.sql("CREATE TABLE u (id int PRIMARY KEY)")
+    copied(site)
+    site.postgres.sql("DROP TABLE t")
+    site.wait_for("not compared")
+    assert site.tables() == []
+
+
 def test_a_source_that_takes_no_snapshot_raises_no_alarm(site):
     site.capture(10, {"snapshot.mode": "no_data", "table.repair.mode": "repair"})
     site.postgres.sql("INSERT INTO t VALUES (11, 1)")
     site.add_sink(ONE_TASK)
     site.wait_for_rows([11], "not compared")
     assert task(site)["tables"][0]["reason"] == "its source has snapshot.mode=no_data"
+    doctor = run_here(
+        "doctor", "--bootstrap", site.kafka.bootstrap, "--between", "0", "--json", "--connect", site.worker.url
+    )
+    assert "table-out-of-sync" not in [each["check"] for each in json.loads(doctor.stdout)["findings"]]

@@ -93,7 +93,8 @@ def test_the_topic_of_a_dropped_table_raises_no_alarm(site):
     site.wait_for_events(1)
     site.postgres.sql("DROP TABLE t")
     site.add_sink()
-    site.wait_for_rows([11])
+    site.wait_for_rows([11], "not compared")
+    assert site.tables() == []
 
 
 def test_a_later_snapshot_in_the_log_is_enough(site):
