@@ -74,7 +74,7 @@ class Suspects:
     def check_definition(self, table: Definition, key: Iterable[str]) -> None:
         """Raises Exposed."""
         settings = self._settings
-        if not settings.hides_columns:
+        if not settings.hides_columns or str(table) == settings.signal_table:  # its key only names a signal
             return
         sent = {each.name for each in table.columns if not settings.is_hidden(f"{table}.{each.name}")}
         ways = {
