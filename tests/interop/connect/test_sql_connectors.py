@@ -159,7 +159,7 @@ def test_debeziums_times_become_times(db):
 def test_only_the_refused_rows_are_reported(db):
     db.sql("CREATE TABLE t (id INT PRIMARY KEY, n BIGINT NOT NULL CHECK (n > 0))")
     values = [{"n": 1}, {"n": None}, {"n": 2}, {"n": -1}, {"n": 2**70}, "text", {"other": 1}, {"n": "\ud800"}, {"n": 3}]
-    with sink(db, KEYED, tolerant=True) as driver:
+    with sink(db, KEYED | {"auto.evolve": False}, tolerant=True) as driver:
         driver.put(keyed(*enumerate(values)))
         assert sorted(record.offset for record, _ in driver.reported) == [1, 3, 4, 5, 6, 7]
     assert sorted(db.sql("SELECT * FROM t")) == [(0, 1), (2, 2), (8, 3)]

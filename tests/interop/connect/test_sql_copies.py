@@ -242,7 +242,7 @@ def test_a_truncation_holds_across_partitions_tasks_and_crashes(postgres, target
 def test_a_truncation_that_was_skipped_is_not_made_up_for(postgres):
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
     first, *between, last = delivered(captured(postgres, "TRUNCATE t; INSERT INTO t VALUES (2), (3)"))
-    for config, records in ((TRUNCATES, [first]), ({}, between), (TRUNCATES, [last])):
+    for config, records in ((TRUNCATES, [first]), ({"truncate.enabled": False}, between), (TRUNCATES, [last])):
         with sink(postgres, config) as driver:
             driver.put(records)
     assert postgres.sql("TABLE copy ORDER BY id") == [(1,), (2,), (3,)]

@@ -8,6 +8,7 @@ import pytest
 from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
 from barnabas.connect.connectors.sql import written_keys
 from barnabas.connect.connectors.sql.sink import SqlSink
+from barnabas.connect.data import DataError
 from barnabas.connect.driver import SinkDriver
 from tests.support.connect import mariadb_server
 from tests.support.connect.copied_again import Cases, Target, filled, rows
@@ -40,7 +41,7 @@ class SqlTarget(Target):
                 return target.now
 
         login = {"connection.url": db.jdbc_url, "connection.user": db.user, "connection.password": db.password}
-        return SinkDriver(Sink, login | COPY | {"auto.create": True, "auto.evolve": True} | (config or {}), **options)
+        return SinkDriver(Sink, login | COPY | {"auto.create": True} | (config or {}), **options)
 
     def rows(self, *columns):
         return sorted(map(tuple, self.db.sql(f"SELECT {', '.join(columns)} FROM t")))
@@ -163,6 +164,25 @@ def test_another_table_of_the_same_name_raises_a_doubt(copy):
         copy.db.sql("ALTER TABLE t RENAME TO former")
         copy.db.sql("CREATE TABLE t AS SELECT * FROM former WHERE id = 1")
         assert "not the table" in copy.reopen(driver).reason
+
+
+@pytest.mark.parametrize("config", [{"truncate.enabled": False}, {"stale.rows": "keep"}])
+def test_a_copy_can_keep_its_rows_at_a_truncation(copy, config):
+    table = CapturedTable(partitions=1)
+    with copy.driver(config) as driver:
+        copy.send(driver, *filled(table, 1), table.truncate(), *filled(table, 2))
+    assert copy.ids() == [1, 2]
+
+
+def test_a_truncation_waits_if_nothing_shows_whose_the_rows_are(copy):
+    table = CapturedTable(partitions=1)
+    row, truncation = *filled(table, 1), table.truncate()
+    row.headers = truncation.headers = ()
+    with copy.driver() as driver:
+        copy.send(driver, row)
+        with pytest.raises(DataError, match="cannot tell"):
+            copy.send(driver, truncation)
+    assert copy.ids() == [1]
 
 
 def test_consent_to_a_large_removal_spares_the_rows_of_another_program(copy):

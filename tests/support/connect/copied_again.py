@@ -236,6 +236,42 @@ class Cases:
             copy.send(driver, *table.snapshot(*rows(1)))
             assert (copy.ids(), copy.state(driver).state) == ([1], "in sync")
 
+    def test_the_copy_follows_a_truncation_and_a_new_column_by_default(self, copy):
+        table = CapturedTable(partitions=1)
+        with copy.driver() as driver:
+            copy.send(driver, *filled(table, 1, 2))
+            copy.send(driver, table.truncate(), table.write(rows(3, code=7)[0]))
+            assert (copy.rows("id", "code"), copy.state(driver).state) == ([(3, 7)], "in sync")
+            assert not driver.task.doubts
+
+    def test_a_truncation_spares_the_rows_of_another_program(self, copy):
+        table = CapturedTable(partitions=1)
+        with copy.driver() as driver:
+            copy.send(driver, *filled(table, 1, 2))
+            copy.intrude(9)
+            events = table.truncate(), *filled(table, 2)
+            if copy.knows_each_writer:
+                copy.send(driver, *events)
+                assert (copy.ids(), copy.table in driver.task.doubts) == ([2, 9], True)
+                return
+            with pytest.raises(DataError, match=r"another program .* stale\.rows=remove"):
+                copy.send(driver, *events)
+            assert copy.ids() == [1, 2, 9]
+        with copy.driver({"stale.rows": "remove"}) as driver:
+            copy.send(driver, *events)
+            assert copy.ids() == [2]
+
+    def test_a_table_waits_whose_name_differs_only_in_case(self, copy):
+        table, namesake = CapturedTable(), CapturedTable(topic="T", source="shop.public.T")
+        with copy.driver(tolerant=True) as driver:
+            copy.send(driver, *filled(table, 1))
+            [event] = filled(namesake, 2)
+            event.topic = "t"
+            with pytest.raises(DataError, match="would get the target table"):
+                copy.send(driver, event)
+            copy.send(driver, *filled(table, 3))
+            assert (copy.ids(), copy.state(driver).state) == ([1, 3], "in sync")
+
     def test_a_start_alone_raises_no_doubt(self, copy):
         table = CapturedTable()
         with copy.driver() as driver:

@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, RowHeader
+from barnabas.connect.changes.headers import COPY, EPOCH, ROW, Epoch, LatestSnapshot, RowHeader
 from barnabas.connect.data import Schema, SinkRecord
 
 SOURCE = "shop.public.t"
@@ -22,7 +22,7 @@ class CapturedTable:
     def __init__(self, topic="t", source=SOURCE, partitions=2):
         self.topic, self.partitions, self.key = topic, partitions, ("id",)
         self.copy = {"table": source, "number": 1}
-        self._ends = Counter()
+        self._ends, self._epoch = Counter(), None
 
     def migrate(self, *, removal=True, phase=""):
         number = self.copy["number"] + 1
@@ -38,6 +38,10 @@ class CapturedTable:
     def write(self, row, *, is_read=False, **options):
         return self._event("r" if is_read else "u", row, is_read=is_read, **options)
 
+    def truncate(self):
+        self._epoch = Epoch(self.copy["table"], 1, (self._ends.total() + 1, 0))
+        return self._event("t", {})
+
     def delete(self, row, **options):
         return self._event("d", row, **options)
 
@@ -51,6 +55,7 @@ class CapturedTable:
         value = {"before": None, "after": row if op in "ru" else None, "source": {"table": "t"}, "op": op}
         headers = [COPY.header(LatestSnapshot(**self.copy, is_read=is_read))]
         headers += [ROW.header(RowHeader(missing))] if missing else []
+        headers += [EPOCH.header(self._epoch)] if self._epoch else []
         self._ends[partition] += 1
         schemas = Schema.struct(fields, name="t.Envelope"), key and _struct(key, False)
         return SinkRecord(self.topic, value, key, *schemas, headers, partition, offset=self._ends[partition] - 1)

@@ -4,7 +4,7 @@ from collections import Counter
 
 from barnabas.connect import SinkRecord
 
-MIRROR = {"iceberg.tables.upsert-mode-enabled": "true", "iceberg.tables.evolve-schema-enabled": "true"}
+MIRROR = {"iceberg.tables.upsert-mode-enabled": "true"}
 UNTOUCHED = "__debezium_unavailable_value"
 
 

@@ -89,5 +89,6 @@ def test_an_iceberg_catalog_that_refuses_new_columns(lake):
 
 def test_an_iceberg_table_without_the_configured_id_column(lake):
     config = {"iceberg.tables.upsert-mode-enabled": True, "iceberg.tables.default-id-columns": "id"}
+    config["iceberg.tables.evolve-schema-enabled"] = False
     with lake.driver(config, tolerant=True) as driver:
         fails_without_blame(driver)

@@ -7,6 +7,7 @@ The ledger, the worker's check and the table's state are the real ones. Two prom
 """
 
 import random
+from contextlib import suppress
 from types import SimpleNamespace
 
 import msgspec
@@ -20,7 +21,7 @@ from barnabas.connect.api import Offsets
 from barnabas.connect.api.signals import MissedEvents
 from barnabas.connect.changes import progress, transform_effects
 from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, RowHeader
-from barnabas.connect.changes.target_table_state import Rules, TargetTableState, after_all
+from barnabas.connect.changes.target_table_state import CannotFollow, Rules, TargetTableState, after_all
 from barnabas.connect.changes.transform_effects import TransformEffects
 from barnabas.connect.connectors.capture.history import ColumnHistory
 from barnabas.connect.connectors.capture.repair.causes import REPLACED, Need
@@ -256,7 +257,7 @@ class World:
         self.kind = draw.choice(["none", "none", "filter", "archive"])
         self.transform = TRANSFORMS[self.kind]
         self.sources = [Source(self.topic, draw, "east", list(range(1, 10)))]
-        self.mishap = draw.choice(["", "retention", "late", "compaction", "restore", "migration", *WRITERS])
+        self.mishap = draw.choice(["", "retention", "late", "compaction", "restore", "migration", "namesake", *WRITERS])
         self.topic.is_compacted = self.mishap == "compaction"
 
     def wanted(self):
@@ -316,6 +317,10 @@ class World:
                 if self.mishap == "sink":  # all sinks of a table keep their keys in one place
                     self.table.own.add(100)
                     self.table.state = self.table.state.written_by("other")
+            elif self.mishap == "namesake" and self.table.state:
+                namesake = LatestSnapshot(f"shop.{TABLE}".upper(), 1)
+                with suppress(CannotFollow):
+                    self.table.state = after_all(self.table.state, [(namesake, ())], Rules("copy"))
             await self.go_on(30)
             source.lose_rows()
             source.ledger.add_cause(TABLE, REPLACED)
@@ -384,6 +389,7 @@ BUGS = {
         lambda self, copy: copy.table == self.source,
         DELETES,
     ),
+    "a namesake shares the table": (TargetTableState, "is_namesake", lambda *_: False, "a needless alarm"),
     "a removal takes any row": (TargetTableState, "removes_any_row", lambda *_: True, DELETES),
     "spared rows are not reported": (TargetTableState, "removed", lambda self, **_: self.clean(), DIFFERS),
     "sinks do not register": (TargetTableState, "written_by", lambda self, _: self, DELETES),

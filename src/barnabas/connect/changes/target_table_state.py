@@ -26,7 +26,7 @@ from msgspec.structs import replace
 
 from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.changes.headers import COPY, LatestSnapshot, is_same_origin
-from barnabas.connect.data import Record
+from barnabas.connect.data import DataError, Record
 
 Policy = Literal["auto", "remove", "keep"]
 """The values of `stale.rows`."""
@@ -41,6 +41,10 @@ _MAX_HOLES: Final = 50
 _MORE_HOLES: Final = ""
 _FEW_ROWS: Final = 100
 """A repair may remove so many, however small the table is."""
+
+
+class CannotFollow(DataError):
+    """The table is at fault, so no tolerance lets the sink skip the event."""
 
 
 class Rules(Struct, frozen=True):
@@ -120,6 +124,8 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
     """The counts of stale rows and of all rows, if the first are too many to remove without the user's consent."""
     confirmed: int = 0
     """The snapshot for which the user has given that consent, with `stale.rows.confirmed`."""
+    has_own_keys: bool = False
+    """The SQL sink has kept the keys of its rows from the table's first event on."""
 
     @staticmethod
     def first(latest: LatestSnapshot, epochs: Epochs | None, *, has_rows: bool) -> TargetTableState:
@@ -172,6 +178,11 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
 
     def is_from(self, latest: LatestSnapshot) -> bool:
         return latest.table == self.source and is_same_origin(latest.origin, self.origin)
+
+    def is_namesake(self, latest: LatestSnapshot) -> bool:
+        """Whether the event is of another table, and came here only because a sink folds cases and dots in names."""
+        own, other = (it.lower().replace(".", "_") for it in (self.source or "", latest.table))
+        return self.source != latest.table and own == other
 
     def shared(self, removal: int) -> TargetTableState:
         """The numbers of two sources say nothing about each other, so none is kept."""
@@ -309,9 +320,14 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
 def after_all(
     state: TargetTableState, events: Iterable[tuple[LatestSnapshot | None, Key]], rules: Rules
 ) -> TargetTableState:
-    """Most events of a write have the same header, so this looks at each kind once."""
+    """Most events of a write have the same header, so this looks at each kind once. Raises CannotFollow."""
     state = state.under(rules)
     for latest, key in dict.fromkeys(events):
+        if latest and rules.policy != "keep" and state.is_namesake(latest):
+            raise CannotFollow(
+                f"{latest.table} would get the target table of {state.source}: give it another name with a transform. "
+                "If they are to share it, set stale.rows=keep"
+            )
         state = state.after(latest, key, rules)
     return state.written_by(rules.sink) if state.source is not None else state
 

@@ -22,6 +22,7 @@ UNREGISTERED: Final = "the sink cannot register as a writer, so the repair of an
 BEHIND: Final = "the target lacks events that the sink has written"
 REPLACED: Final = "the target is not the table that the sink has written to"
 EMPTY: Final = "the target is missing or empty"
+SPARED: Final = "a truncation has left rows that the sink is not known to have written"
 _SET: Final = "barnabas connector alter SINK --set stale.rows={}"
 _STALE: Final = "it may have rows that the source has lost"
 
@@ -124,6 +125,7 @@ class TargetTableStates:
         """By topic, what the worker has established, unless that is "in sync"."""
         self._whole: Final[dict[str, Sequence[LatestSnapshot]]] = {}
         """By topic."""
+        self._lossy: Final[dict[str, TableState]] = {}
         self._away: AbstractSet[str] = frozenset()
         self.shown: Mapping[str, TableState] = {}
 
@@ -151,6 +153,14 @@ class TargetTableStates:
             self.doubts = {**self.doubts, table: doubt}
         if table not in self._states:  # it may be gone, together with its state
             self._states[table] = IN_SYNC
+            self._show()
+
+    def lose(self, table: str, field: str) -> None:
+        """A column has taken only a part of a value. A comparison would cut the source's value in the same way."""
+        if table not in self._lossy:
+            why = f"the column {field} keeps only a part of its values: give it the source's type, or allow the loss"
+            command = f"barnabas connector alter {quote(self._connector)} --set {quote(f'round.fields={field}')}"
+            self._lossy[table] = TableState("out of sync", why, command)
             self._show()
 
     def keeps_rows(self, table: str) -> bool:
@@ -201,6 +211,7 @@ class TargetTableStates:
     def _show(self) -> None:
         own = (name for topic, names in self._tables.items() if topic not in self._away for name in names)
         shown = {name: state for name in own if (state := self._states.get(name))}
+        shown |= {name: it for name, it in self._lossy.items() if shown.get(name) == IN_SYNC}
         for topic, state in self._checked.items():
             for name in self._tables.get(topic, [topic]):
                 shown[name] = max(state, shown.get(name, IN_SYNC), key=lambda it: STATES.index(it.state))

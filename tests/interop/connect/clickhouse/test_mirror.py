@@ -16,7 +16,7 @@ from tests.support.connect.drawn_copies import draw_history, draw_reads
 
 pytestmark = pytest.mark.costly
 
-MIRROR = {"debeziumCDCEnabled": True, "auto.create": True, "auto.evolve": True}
+MIRROR = {"debeziumCDCEnabled": True, "auto.create": True}
 
 
 class Mirrored(Target):
@@ -71,10 +71,11 @@ def copy(db):
 
 
 class TestCopiedAgain(copied_again.Cases):
-    """Without the cases that need several tasks, or another key."""
+    """Without the cases that need several tasks or another key. The sink folds no names."""
 
     test_a_task_that_lags_brings_no_stale_row_back = None
     test_the_copy_follows_a_new_key = None
+    test_a_table_waits_whose_name_differs_only_in_case = None
     test_a_new_sink_reads_both_keys_in_any_order = None
     test_a_key_may_be_widened_in_the_middle_of_a_snapshot = None
 

@@ -160,11 +160,11 @@ def test_a_compaction_that_wins_the_race_for_a_commit_loses_no_change(lake, topi
     """As in S3 Tables, it applies the deletes, moves all rows, and leaves the delete files behind."""
     from barnabas.connect.connectors.iceberg.mirror.snapshots import Snapshots
 
-    def commit_after_a_compaction(*arguments):
+    def commit_after_a_compaction(*arguments, **options):
         monkeypatch.undo()
         table = lake.catalog.load_table(TABLE)
         table.overwrite(table.scan().to_arrow().sort_by([("id", "descending")]))
-        Snapshots.commit(*arguments)
+        Snapshots.commit(*arguments, **options)
 
     with lake.driver(MIRROR) as driver:
         commit(driver, *(topic.write(id, n=0, text="a") for id in range(9)))

@@ -24,8 +24,8 @@ class LakeTarget(Target):
 
     now = property(lambda self: self.lake.now, lambda self, now: setattr(self.lake, "now", now))
 
-    def driver(self, config=None, name="test"):
-        return self.lake.driver(MIRROR | {"name": name} | (config or {}), name=name)
+    def driver(self, config=None, name="test", **options):
+        return self.lake.driver(MIRROR | {"name": name} | (config or {}), name=name, **options)
 
     def rows(self, *columns):
         return sorted(tuple(row[name] for name in columns) for row in self.lake.rows())

@@ -86,7 +86,7 @@ def test_values_are_fitted_to_an_existing_table_and_misfits_are_rejected(lake):
     lake.catalog.create_table(TABLE, Columns(*fields))
     good = {name: given for name, (_, given, _, _) in cases.items()} | {"unknown": 1}
     bad = [good | {name: misfit} for name, (_, _, _, misfit) in cases.items()]
-    assert send(lake, {}, (None, *bad, good)) == list(range(len(cases)))
+    assert send(lake, {"iceberg.tables.drop-unknown-fields": True}, (None, *bad, good)) == list(range(len(cases)))
     assert lake.rows() == [{name: stored for name, (_, _, stored, _) in cases.items()}]
 
 

@@ -21,7 +21,6 @@ from tests.support.connect.captured import (
     warned_of,
 )
 from tests.support.connect.samples import INT64, STRING
-from tests.support.logs import capture_logs
 
 
 def write(lake, *records, config=()):
@@ -110,13 +109,13 @@ def test_refused_keys_are_no_outage():
         raise OSError("AWS Error ACCESS_DENIED during HeadObject operation")
 
 
-def test_an_untyped_field_without_a_column_is_named_once(lake):
-    first, wider = {"v": {"a": 1}}, {"v": {"a": 1, "b": 2}, "w": 3}
-    records = [SinkRecord("orders", row, partition=0, offset=at) for at, row in enumerate([first, wider, wider])]
+def test_an_untyped_field_without_a_column_is_named_in_the_refusal(lake):
+    first, wider = {"v": {"a": 1}}, [{"v": {"a": 1}, "w": 3}, {"v": {"a": 1, "b": 2}}]
+    records = [SinkRecord("orders", row, partition=0, offset=at) for at, row in enumerate([first, *wider])]
     write(lake, records[0])
-    with capture_logs(every_thread=True) as logs:
-        assert write(lake, *records[1:], config={"iceberg.tables.evolve-schema-enabled": False}) == {}
-    assert [each["field"] for each in logs if "field" in each] == ["w", "v.b"]
+    refusals = write(lake, *records[1:], config={"iceberg.tables.evolve-schema-enabled": False})
+    assert "the field w has no column" in refusals[1]
+    assert "the field v.b has no column" in refusals[2]
 
 
 def test_older_rows_decide_the_unit(lake):

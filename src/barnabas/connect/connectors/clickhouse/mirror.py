@@ -36,7 +36,7 @@ from barnabas.connect.changes.headers import (
     schema_of,
 )
 from barnabas.connect.changes.placeholders import check_complete
-from barnabas.connect.changes.target_table_state import Rules, TargetTableState
+from barnabas.connect.changes.target_table_state import CannotFollow, Rules, TargetTableState
 from barnabas.connect.connectors.cautions import Warn
 from barnabas.connect.connectors.clickhouse.older import OlderRows
 from barnabas.connect.connectors.clickhouse.server import Server
@@ -44,10 +44,10 @@ from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
 from barnabas.connect.connectors.clickhouse.state import Entry, StateTable
 from barnabas.connect.connectors.clickhouse.statements import Insert, literal, quoted
 from barnabas.connect.connectors.clickhouse.tables import Layout, MirrorColumns, Table, fields_of, mirror_columns
-from barnabas.connect.connectors.clickhouse.target import CannotFollow, TargetTable
+from barnabas.connect.connectors.clickhouse.target import TargetTable
 from barnabas.connect.connectors.clickhouse.values import MISFITS, Target, arguments, encoder, unsized
 from barnabas.connect.connectors.exact import known_schema, with_true_row
-from barnabas.connect.connectors.target_tables import EMPTY, REPLACED, StallTimer, digest
+from barnabas.connect.connectors.target_tables import EMPTY, REPLACED, SPARED, StallTimer, digest
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.data.errors import MissingKey
 
@@ -223,11 +223,24 @@ class Mirror:
             raise CannotFollow(f"{self._target.name} cannot be truncated: {_NO_TRUNCATION[verdict]}")
         if verdict == "empty":
             with self._target.asking("truncate"):
-                await self._server.write(f"TRUNCATE TABLE {self._target.name.sql}")
+                if await self._has_others():
+                    await self._delete(self._is_own)
+                    self.seen.doubt = Doubt(SPARED, f"{record.original_partition}:{record.offset}")
+                else:
+                    await self._server.write(f"TRUNCATE TABLE {self._target.name.sql}")
             self._older.clear()
             on_empty()
         self.seen.epochs = epochs
         return verdict != "skip"
+
+    async def _has_others(self) -> bool:
+        """Whether versions show rows that a truncation must spare."""
+        assert self._table is not None
+        can_tell = self.seen.copied is not None and self._table.columns[self._own.version] in _WIDE
+        rows = f"FROM {self._table.name.sql} FINAL WHERE NOT {quoted(self._own.is_deleted)} AND NOT {self._is_own}"
+        return (
+            can_tell and self._rules.policy != "remove" and bool(await self._server.select(f"SELECT 1 {rows} LIMIT 1"))
+        )
 
     async def _other_sinks(self) -> dict[str, Seen]:
         assert self._table is not None

@@ -79,7 +79,11 @@ class ClickHouseSettings(Settings):
     )
     split_char: str = setting("What follows that database.", name="dbTopicSplitChar", default="", group="Tables")
     auto_create: bool = setting("Whether to create missing tables.", default=False, group="Tables")
-    auto_evolve: bool = setting("Whether to add a column for each new field.", default=False, group="Tables")
+    auto_evolve: bool | None = setting(
+        "Whether to add a column for each new field. By default, with auto.create and for a mirror.",
+        default=None,
+        group="Tables",
+    )
     round_fields: list[str] = round_fields_setting()
     unavailable_value_placeholder: str = placeholder_setting()
     mirrors: bool = setting(
@@ -126,6 +130,11 @@ class ClickHouseSettings(Settings):
     @property
     def skips_unknown_fields(self) -> bool:
         return self.insert_settings.get(_SKIPS, "0").lower() in ("1", "true")
+
+    @property
+    def evolves(self) -> bool:
+        is_usual = (self.auto_create or self.mirrors) and not self.skips_unknown_fields
+        return is_usual if self.auto_evolve is None else self.auto_evolve
 
     @property
     def takes_null_as_default(self) -> bool:

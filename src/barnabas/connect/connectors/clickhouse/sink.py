@@ -16,7 +16,7 @@ from barnabas.connect.api import RetriableError, SettingError, Sink, TopicPartit
 from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.events import is_change_event
 from barnabas.connect.changes.headers import COPY, PREFIX
-from barnabas.connect.changes.target_table_state import is_empty_snapshot
+from barnabas.connect.changes.target_table_state import CannotFollow, is_empty_snapshot
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.clickhouse.batches import Progress, Row
 from barnabas.connect.connectors.clickhouse.delivery import Delivery
@@ -26,7 +26,7 @@ from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
 from barnabas.connect.connectors.clickhouse.state import ServerStore, StateTable
 from barnabas.connect.connectors.clickhouse.statements import Insert, TableName
 from barnabas.connect.connectors.clickhouse.tables import fields_of, is_nullable
-from barnabas.connect.connectors.clickhouse.target import CannotFollow, TargetTable
+from barnabas.connect.connectors.clickhouse.target import TargetTable
 from barnabas.connect.connectors.exact import known_schema, with_true_row
 from barnabas.connect.connectors.target_tables import BEHIND, UNREGISTERED, TargetTableSink, TargetTableStates, digest
 from barnabas.connect.data import DataError, SinkRecord

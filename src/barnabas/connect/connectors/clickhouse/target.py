@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from typing import Any, Final
 
 from barnabas.connect.api import RetriableError
+from barnabas.connect.changes.target_table_state import CannotFollow
 from barnabas.connect.connectors.clickhouse.server import Server, ServerError
 from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
 from barnabas.connect.connectors.clickhouse.statements import TableName, quoted
@@ -19,10 +20,6 @@ _KNOWN_LAYOUTS: Final = 1000
 _WINDOW: Final = "non_replicated_deduplication_window = 1000"
 _REFUSALS: Final = frozenset((15, 36, 43, 44, 47, 48, 50, 53, 62, 80, 164, 291, 359, 386, 392, 497, 524))
 """ClickHouse's codes for a statement that is invalid or forbidden, and so would fail again."""
-
-
-class CannotFollow(DataError):
-    """The table is at fault, so no tolerance lets the sink skip the event."""
 
 
 class TargetTable:
@@ -110,7 +107,7 @@ class TargetTable:
             if not all(isinstance(name, str) for name in row):
                 raise DataError("the names of a row's fields must be strings")
             unknown = {name: value for name, value in row.items() if name not in table.columns}
-            if settings.auto_evolve and (new := new_columns(unknown, schema)):
+            if settings.evolves and (new := new_columns(unknown, schema)):
                 added = (f"ADD COLUMN IF NOT EXISTS {quoted(it)} {of}{default_of(it, of)}" for it, of in new.items())
                 with self.asking("add a column to"):
                     await self._server.write(f"ALTER TABLE {self.name.sql} {', '.join(added)}")

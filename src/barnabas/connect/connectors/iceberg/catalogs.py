@@ -86,7 +86,10 @@ def _files(own: Properties, of_table: Properties) -> FileIO:
 
 class _SqlCatalog(SqlCatalog):
     def __init__(self, settings: IcebergSettings, properties: Properties) -> None:
-        super().__init__(settings.catalog, **properties)
+        try:
+            super().__init__(settings.catalog, **properties)
+        except OperationalError as error:
+            raise RetriableError(f"the catalog has failed: {settings.explained(error)}") from None
 
     def _load_file_io(self, properties: Properties = EMPTY_DICT, location: str | None = None) -> FileIO:
         return _files(self.properties, {name: value for name, value in properties.items() if name.startswith("write.")})

@@ -69,13 +69,22 @@ def row_schema(record: SinkRecord) -> Schema:
     if local := tuple(name for name, it in columns if it.zone.endswith("UTC") or it.type.rstrip("[]") == "timestamp"):
         known = without_zones(known, local)
     if spans := tuple(name for name, it in columns if it.is_span):
-        known = _with_texts(known, spans)
+        known = _with_texts(known, spans, None)
+    if intervals := tuple(name for name, it in columns if it.type.rstrip("[]") == "interval"):
+        known = _with_texts(known, intervals, _GUESSED)  # so that a column of microseconds never becomes text
     return guessed_schema(record.value, known) if record.value_schema is None else known
 
 
 def guessed_schema(value: dict[str, Any], known: Schema | None) -> Schema:
     """For a record without one. Fields that are null or empty are left out, because they have no type yet."""
     return _overlaid(_schema_of(_outline(value, 0) or ()), known)
+
+
+def has_content(value: Any) -> bool:
+    """Nulls, and lists and objects that have nothing else, give no column a type."""
+    if isinstance(value, dict | list):
+        return any(map(has_content, value.values() if isinstance(value, dict) else value))
+    return value is not None
 
 
 def is_guessed(schema: Schema) -> bool:
@@ -107,14 +116,20 @@ def without_zones(schema: Schema, names: tuple[str, ...]) -> Schema:
 
 
 @lru_cache(1000)
-def _with_texts(schema: Schema, names: tuple[str, ...]) -> Schema:
-    """For a row or a change event. Iceberg's own type for these times holds only those of one day."""
+def _with_texts(schema: Schema, names: tuple[str, ...], doc: str | None) -> Schema:
+    """For a row or a change event. Iceberg's own type for times holds only those of one day, and none holds months."""
+
+    def text(field: Schema) -> Schema:
+        if field.values is not None:
+            return field.replace(values=text(field.values))
+        return Schema("string", optional=may_be_null(field), doc=doc) if time_type(field) else field
+
     fields = dict(schema.fields)
     for name, field in schema.fields.items():
-        if name in names and time_type(field):
-            fields[name] = Schema("string", optional=may_be_null(field))
+        if name in names:
+            fields[name] = text(field)
         elif name in ("before", "after") and field.fields:
-            fields[name] = _with_texts(field, names)
+            fields[name] = _with_texts(field, names, doc)
     return schema.replace(fields=fields)
 
 

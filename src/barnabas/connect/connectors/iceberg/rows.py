@@ -34,7 +34,7 @@ from barnabas.connect.connectors.exact import (
     time_type,
     usual_instant,
 )
-from barnabas.connect.connectors.iceberg.columns import Aliases, is_respelled, other_names
+from barnabas.connect.connectors.iceberg.columns import Aliases, has_content, is_respelled, other_names
 from barnabas.connect.converters.json.writing import write_schemaless
 from barnabas.connect.data import DECIMAL, DataError, Record, Schema
 from barnabas.connect.data.logical import logical_type
@@ -62,7 +62,10 @@ _AS_THEY_ARE: Final[dict[type, type]] = {
 """For a field without a unit or an encoding. Arrow checks the range of an integer."""
 _BELOW_A_MICROSECOND: Final = re.compile(r"[.,]\d{6}0*[1-9]")
 _WIDE: Final = Context(prec=200, rounding=ROUND_HALF_UP)
-_LEFT_OUT: Final = "a field without a column is left out: see iceberg.tables.evolve-schema-enabled"
+_NO_COLUMN: Final = (
+    "the field {} has no column: add one, or set iceberg.tables.evolve-schema-enabled or "
+    "iceberg.tables.drop-unknown-fields to true"
+)
 _DECODERS: Final[dict[str, Fit]] = {"hex": bytes.fromhex, "base64-url-safe": urlsafe_b64decode}
 
 
@@ -81,7 +84,7 @@ def texts_of(record: Record) -> tuple[tuple[str, str], ...]:
 
 
 class RowMaker:
-    """Makes rows of the values of one schema. It leaves out the fields that have no column."""
+    """Makes rows of the values of one schema. It refuses a value without a column, if its path `needs_column`."""
 
     def __init__(
         self,
@@ -92,7 +95,9 @@ class RowMaker:
         warn: Warn,
         schema: Schema | None,
         texts: tuple[tuple[str, str], ...] = (),
+        needs_column: Callable[[str], bool] = lambda _: True,
     ) -> None:
+        self._needs_column: Final = needs_column
         self._warn: Final = warn
         self._texts: Final = {row + name: it for name, it in texts for row in ("", "before.", "after.")}
         self._aliases: Final = aliases
@@ -130,8 +135,8 @@ class RowMaker:
         def make_row(value: Any) -> dict[str, Any]:
             if not known.issuperset(value):
                 for name, each in value.items():
-                    if name not in known and each is not None:
-                        self._warn(_LEFT_OUT, f"{prefix}{name}")
+                    if name not in known and self._needs_column(f"{prefix}{name}") and has_content(each):
+                        raise _Misfit(_NO_COLUMN.format(f"{prefix}{name}"))
             if renamed:
                 value = {name: value[old] for old, name in renamed.items() if old in value} | value
             return {name: fit(value.get(name)) for name, fit in fields}

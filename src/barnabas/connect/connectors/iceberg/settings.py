@@ -60,7 +60,10 @@ class IcebergSettings(Settings):
     dynamic: bool = _tables(".dynamic-enabled", "Whether the route field names each record's table.", False)
     route_field: str = _tables(".route-field", "The field that chooses a record's tables.", "")
     creates: bool = _tables(".auto-create-enabled", "Whether to create a missing table.", False)
-    evolves: bool = _tables(".evolve-schema-enabled", "Whether to add the columns that a table lacks.", False)
+    evolve_schema: bool | None = _tables(
+        ".evolve-schema-enabled", "Whether to add missing columns. By default, with auto-create and for a mirror.", None
+    )
+    drops_fields: bool = _tables(".drop-unknown-fields", "Whether to leave out a field that has no column.", False)
     all_optional: bool = _tables(".schema-force-optional", "Whether all columns of a created table allow null.", False)
     partition_by: str = _tables(".default-partition-by", "A created table's partitions: day(at),bucket(id,8).", "")
     table_properties: dict[str, str] = _tables(".auto-create-props", "The properties of a created table.", {})
@@ -270,6 +273,17 @@ class IcebergSettings(Settings):
     @property
     def mirrors(self) -> bool:
         return self.upserts or bool(self.cdc_field)
+
+    @property
+    def evolves(self) -> bool:
+        is_usual = (self.creates or self.mirrors) and not self.drops_fields
+        return is_usual if self.evolve_schema is None else self.evolve_schema
+
+    def needs_column(self, field: str) -> bool:
+        """A field that only tells the sink what to do needs none."""
+        return not self.drops_fields and field not in (
+            it.partition(".")[0] for it in (self.cdc_field, self.route_field)
+        )
 
     def id_columns_of(self, table: str) -> list[str]:
         own = self.by_table.get(f"{table}.id-columns")

@@ -21,7 +21,7 @@ from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.decoder import field_at
 from barnabas.connect.changes.events import is_change_event
 from barnabas.connect.changes.headers import COPY
-from barnabas.connect.changes.target_table_state import is_empty_snapshot
+from barnabas.connect.changes.target_table_state import CannotFollow, is_empty_snapshot
 from barnabas.connect.connectors.arrow_rows import Rejected
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.iceberg.catalogs import asking_the_catalog, open_catalog
@@ -249,6 +249,9 @@ class IcebergSink(TargetTableSink, Sink[IcebergSettings]):
             try:
                 self._targets[name].prepare(record)
                 ready.append(record)
+            except CannotFollow:
+                self._drop(partition)
+                raise
             except DataError as error:
                 rejected.append((record, _in_table(name, error)))
         return ready

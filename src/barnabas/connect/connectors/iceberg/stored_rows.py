@@ -56,6 +56,9 @@ class IcebergTargetTable(Mirror):
 
     def __init__(self, table: Table, settings: IcebergSettings, name: str, sample: SinkRecord) -> None:
         super().__init__(table, settings, retype, settings.id_columns_of(name))
+        self._lacks: Final = settings.needs_column
+        self._needs_column = lambda _: False
+        self._read_columns()
         self._store.key = tuple(self._ids[each] for each in id_columns(self._named, sample, self._ids))
         self._schema: Final = arrow_schema(optional(self._columns.fields))
         self.key: Sequence[str] = [self._names[id] for id in self._store.key]
@@ -98,7 +101,7 @@ class IcebergTargetTable(Mirror):
         in_headers = (name for name, it in (COLUMNS.read(record) or {}).items() if it.form is None and not it.role)
         ids = {self._ids[name] for name in (*record.value, *in_headers) if name in self._ids}
         lacking = (name for name, value in record.value.items() if name not in self._ids and value is not None)
-        others: Cells = dict.fromkeys(lacking if self._evolves else (), UNFIT)
+        others: Cells = dict.fromkeys(lacking if self._evolves else filter(self._lacks, lacking), UNFIT)
         try:
             row = self._partitioning.fitted(self._made(record, None))
         except DataError:

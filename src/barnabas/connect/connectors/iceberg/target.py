@@ -83,6 +83,7 @@ class Target:
         self._rewrite_with: Final = retype
         self._rounded: Final = settings.round_fields
         self._evolves: Final = settings.evolves
+        self._needs_column: Callable[[str], bool] = settings.needs_column
         self._warn: Final = once_a_field(settings.name, table=".".join(table.name()))
         self._table: Final = TableForWriting(table, settings.write_properties)
         self._last_snapshot_id: int | None = None
@@ -100,7 +101,9 @@ class Target:
         self._columns = self._table.schema().as_struct()
         self._arrow_schema = arrow_schema(self._columns.fields)
         self._aliases = aliases_in(list(self._table.name_mapping() or ()))
-        maker = partial(RowMaker, self._columns, self._aliases, self, self._rounded, self._warn)
+        maker = partial(
+            RowMaker, self._columns, self._aliases, self, self._rounded, self._warn, needs_column=self._needs_column
+        )
         self._row_maker = lru_cache(_ROW_MAKERS)(maker)
         self._column_maker: Callable[..., RowMaker] = lru_cache(_ROW_MAKERS)(self._new_column_maker)
         self._wider = lru_cache(_ROW_MAKERS)(self._wider_columns)
@@ -211,7 +214,9 @@ class Target:
     def _new_column_maker(
         self, column: NestedField, schema: Schema | None, texts: tuple[tuple[str, str], ...]
     ) -> RowMaker:
-        return RowMaker(StructType(column), self._aliases, self, self._rounded, self._warn, schema, texts)
+        return RowMaker(
+            StructType(column), self._aliases, self, self._rounded, self._warn, schema, texts, self._needs_column
+        )
 
     def _retype(self, wider: NestedField) -> None:
         about = {"table": ".".join(self._table.name()), "column": wider.name, "to": str(wider.field_type)}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import cached_property
 from typing import Final
 
 import msgspec
@@ -15,7 +16,7 @@ from sqlalchemy.dialects import mysql
 from barnabas.connect.api import FatalError, RetriableError
 from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.connectors.sql.changes import TableName
-from barnabas.connect.connectors.sql.database import Database
+from barnabas.connect.connectors.sql.database import Database, passes
 from barnabas.connect.connectors.sql.layout import ask, quoted, read_layout
 from barnabas.connect.data import DataError, SinkRecord
 
@@ -49,6 +50,19 @@ class TruncationsTable:
             schema=schema or None,
         )
         self._prepared: Final[set[TableName]] = set()
+
+    @cached_property
+    def is_usable(self) -> bool:
+        """A sink that nobody has told to truncate goes on without it."""
+        try:
+            create(connection := self._database.connection, self._table)
+            with connection.begin():
+                connection.execute(self._table.select().limit(1))
+        except exc.DBAPIError as error:
+            if passes(error):
+                raise
+            return False
+        return True
 
     def prepare(self, table: TableName) -> None:
         """See that the table has a row, which `lock` can lock."""

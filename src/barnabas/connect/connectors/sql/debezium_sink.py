@@ -40,8 +40,10 @@ class DebeziumSinkSettings(SinkSettings):
         aliases=("table.name.format",),
         group="Tables",
     )
-    schema_evolution: Literal["none", "basic"] = setting(
-        "With basic, the sink creates tables and adds columns.", default="none", group="Tables"
+    schema_evolution: Literal["none", "basic"] | None = setting(
+        "With basic, the sink creates tables and adds columns. With none, not even a copy gets columns.",
+        default=None,
+        group="Tables",
     )
     pk_mode: Literal["none", "kafka", "record_key", "record_value"] = setting(
         "Where the primary key comes from.",
@@ -75,6 +77,8 @@ class DebeziumSqlSink(SqlSink):
     def __init__(self, settings: DebeziumSinkSettings) -> None:
         if settings.schema_evolution == "basic":
             settings = replace(settings, auto_create=True, auto_evolve=True)
+        elif settings.schema_evolution == "none" and settings.auto_evolve is None:
+            settings = replace(settings, auto_evolve=False)
         if settings.quote_identifiers:
             settings = replace(settings, quote_sql_identifiers="always")
         super().__init__(settings)

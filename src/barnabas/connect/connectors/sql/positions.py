@@ -149,6 +149,12 @@ class Positions:
                 notes.identities[name] = identity
                 self._store(partition, notes)
 
+    def doubt(self, partition: TopicPartition, doubt: Doubt) -> None:
+        if (notes := self._checked.get(partition)) is not None:
+            notes.doubt = doubt
+            self._store(partition, notes)
+            self._show(partition)
+
     def _move(self, partition: TopicPartition, offset: int) -> bool:
         is_there = self._table.c.next_offset >= self.reached[partition]
         update = self._table.update().where(self._row(partition), is_there).values(next_offset=offset)

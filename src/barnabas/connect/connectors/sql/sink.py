@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from itertools import groupby
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 import sqlalchemy as sql
 from sqlalchemy import exc
 
 from barnabas.connect.api import ConnectError, RetriableError, Sink, TopicPartition
+from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.changes.headers import COPY, EPOCH, Epoch, LatestSnapshot
 from barnabas.connect.changes.target_table_state import Key, TargetTableState, is_empty_snapshot
@@ -18,14 +19,14 @@ from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.sql.bookkeeping import OffsetsTable, TruncationsTable
 from barnabas.connect.connectors.sql.changes import Change, Changes, TableName
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
-from barnabas.connect.connectors.sql.layout import unique_in_mariadb
+from barnabas.connect.connectors.sql.layout import quoted, unique_in_mariadb
 from barnabas.connect.connectors.sql.positions import Positions
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
-from barnabas.connect.connectors.sql.statements import Shape, Statements, Warnings
+from barnabas.connect.connectors.sql.statements import Statements, Warnings
 from barnabas.connect.connectors.sql.table_state_store import TableStateStore
 from barnabas.connect.connectors.sql.tables import MissingTarget, Row, Tables
 from barnabas.connect.connectors.sql.written_keys import Overtaken
-from barnabas.connect.connectors.target_tables import TargetTableSink
+from barnabas.connect.connectors.target_tables import SPARED, TargetTableSink
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.runtime.logging import FieldWarning, get_logger
 
@@ -35,6 +36,8 @@ _NO_TRUNCATION: Final = {
     "shared": "it has the rows of several tables. Delete those of this one yourself",
     "too late": "newer rows came first. Empty it, delete its row in truncations.table, and reset the offsets",
     "unordered": "the event does not say which rows of the other partitions are older. Use a topic with one partition",
+    "unknown": "the sink cannot tell which rows it has written. "
+    "Set truncate.enabled to true to empty the whole table, or to false to keep its rows",
 }
 _SKIPPED: Final = (
     "records are skipped, because offsets.table has them as written. That is right after a crash or a rebalance; "
@@ -86,10 +89,10 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
         self._warn_of_skip = FieldWarning(_log, _SKIPPED, connector=self.context.connector)
         self._warn = Warnings()
         self._changes = Changes(self.settings, once_a_field(self.context.connector))
-        self._tables = Tables(self._database, self.settings)
         self._truncations = TruncationsTable(self._database, self.settings.truncations_table)
         self._state_store = TableStateStore(self._database, self.settings, self.context.connector, self._truncations)
         self._states = self._state_store.states
+        self._tables = Tables(self._database, self.settings, self._states.lose)
         positions = f"{self.settings.copies_table}_positions"
         self._positions = Positions(self._database, positions, self.context.connector, self._states)
         self._refresh_at, self._topics = 0.0, set[str]()
@@ -237,9 +240,12 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
 
     def _step(self, record: SinkRecord, change: Change, latest: LatestSnapshot | None) -> _Step | None:
         try:
-            is_truncate, truncates = change.action == "truncate", self.settings.truncate_enabled
+            is_truncate, scope = change.action == "truncate", self._truncated_rows(change.table)
+            truncates = scope in ("own", "all")
             if is_truncate and is_empty_snapshot(record):
                 return None
+            if is_truncate and scope == "unknown":
+                raise _no_truncation(change.table, "unknown")
             epoch = EPOCH.read(record) if truncates else None
             if is_truncate and (epoch or not truncates):
                 return _Step(record, change.table, None, latest, epoch, is_truncate)
@@ -251,6 +257,29 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
         except DataError as error:
             self._refuse(record, error)
             return None
+
+    def _truncated_rows(self, table: TableName) -> Literal["none", "own", "all", "unknown"]:
+        """Those that a truncation removes."""
+        settings, store = self.settings, self._state_store
+        assert store is not None
+        state = store.known.get(table) if store.is_durable else None
+        if settings.truncate_enabled:
+            return "own" if state and state.has_own_keys and store.rules.policy == "auto" else "all"
+        if settings.truncate_enabled is False or store.states.keeps_rows(str(table)):
+            return "none"
+        if state is None or state.source is None or not self._truncations.is_usable:
+            return "unknown"
+        return "all" if store.rules.policy == "remove" else "own"
+
+    def _truncate(self, database: Database, table: TableName, record: SinkRecord) -> None:
+        store = self._state_store
+        assert store is not None
+        rows = store.is_own(table) if self._truncated_rows(table) == "own" else "1 = 1"
+        if self._truncations.has_rows(table):
+            database.connection.exec_driver_sql(f"DELETE FROM {quoted(database, *table)} WHERE {rows}", ())
+            store.prune_own_keys(table)
+        if self._truncations.has_rows(table):
+            self._positions.doubt(_partition(record), Doubt(SPARED, str(record.offset)))
 
     def _commit(self, database: Database, records: Sequence[SinkRecord], steps: list[_Step], *, defers: bool) -> None:
         """A deferred constraint fails the commit, and names no record. Without `defers`, it fails its statement."""
@@ -318,12 +347,13 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
                 if new != stored[table]:
                     keys.store(table, new)
                     stored[table] = new
-            elif is_truncate and not self.settings.truncate_enabled:
+            elif is_truncate and self._truncated_rows(table) == "none":
                 keys.forget(table)
+            elif row is not None and is_truncate and self._truncated_rows(table) == "own":
+                verdict, row = "empty", None
             if verdict == "empty":
                 rows = [each for each in rows if each[1].shape.table != table]
-                if keys.has_rows(table):
-                    Statements(database, Shape(table, "truncate", (), 0, False), self._warn).write([()])
+                self._truncate(database, table, record)
             if verdict in _NO_TRUNCATION:
                 self._refuse(record, _no_truncation(table, verdict))
             elif row is not None and verdict != "skip":

@@ -20,7 +20,11 @@ class SinkSettings(ConnectionSettings):
         "The table of a record, perhaps after its schema and a dot.", default="${topic}", group="Tables"
     )
     auto_create: bool = setting("Whether to create a missing table.", default=False, group="Tables")
-    auto_evolve: bool = setting("Whether to add missing columns, and widen narrow ones.", default=False, group="Tables")
+    auto_evolve: bool | None = setting(
+        "Whether to add missing columns, and widen narrow ones. By default, with auto.create and for a copy.",
+        default=None,
+        group="Tables",
+    )
     insert_mode: Literal["insert", "upsert", "update"] = setting(
         "How a row is written.", default="insert", importance="high", group="Writes"
     )
@@ -39,7 +43,11 @@ class SinkSettings(ConnectionSettings):
         "Whether a null field takes its schema's default.", default=False, importance="low", group="Writes"
     )
     delete_enabled: bool = setting("Whether tombstones and delete events delete rows.", default=False, group="Writes")
-    truncate_enabled: bool = setting("Whether truncate events empty the table.", default=False, group="Writes")
+    truncate_enabled: bool | None = setting(
+        "Whether truncate events remove the sink's rows. By default, for a copy that is no archive.",
+        default=None,
+        group="Writes",
+    )
     truncations_table: str = setting(
         "The table in which the sink notes each table's last truncation.",
         default="barnabas_truncations",
@@ -67,6 +75,14 @@ class SinkSettings(ConnectionSettings):
     )
     retry_backoff_ms: int = setting("The wait between these tries.", default=3000, minimum=0, group="Retries")
 
+    @property
+    def mirrors(self) -> bool:
+        return self.delete_enabled and self.insert_mode == "upsert"
+
+    @property
+    def evolves(self) -> bool:
+        return (self.auto_create or self.mirrors) if self.auto_evolve is None else self.auto_evolve
+
     def check(self) -> None:
         super().check()
         if not self.table_name_format.strip(". ") or self.table_name_format.count(".") > 2:
@@ -80,7 +96,7 @@ class SinkSettings(ConnectionSettings):
             raise SettingError("pk.mode", f"insert.mode={self.insert_mode} needs a primary key")
         if self.delete_enabled and self.pk_mode != "record_key":
             raise SettingError("delete.enabled", "deletes need pk.mode=record_key")
-        if self.stale_rows == "remove" and not (self.delete_enabled and self.insert_mode == "upsert"):
+        if self.stale_rows == "remove" and not self.mirrors:
             raise SettingError("stale.rows", "to remove rows, set insert.mode=upsert and delete.enabled=true")
         if self.pk_mode == "none" and self.pk_fields and self.pk_fields != ["none"]:
             raise SettingError("pk.fields", "set pk.mode too, to say where these fields come from")

@@ -53,7 +53,7 @@ class SqlTargetTables:
 
 class SqlTargetTable(Tables):
     def __init__(self, database: Database, settings: SinkSettings, changes: Changes, sample: Change) -> None:
-        super().__init__(database, settings)
+        super().__init__(database, settings, lambda *_: None)
         self._changes: Final = changes
         self._name: Final = sample.table
         with self._transaction():

@@ -52,7 +52,7 @@ class TableStateStore:
             sql.Column("state", sql.Text(), nullable=False),
             schema=schema or None,
         )
-        self._is_durable = settings.delete_enabled and settings.insert_mode == "upsert"
+        self._is_durable = settings.mirrors
         self.rules: Final = Rules(
             connector, settings.stale_rows if self._is_durable else "keep", settings.stale_rows_confirmed
         )
@@ -139,7 +139,8 @@ class TableStateStore:
         if self.rules.policy == "keep" or not self._is_durable:
             return TargetTableState.first(latest, None, has_rows=True)
         has_rows = self._truncations.has_rows(table)
-        return TargetTableState.first(latest, self._truncations.stored(table) if has_rows else None, has_rows=has_rows)
+        state = TargetTableState.first(latest, self._truncations.stored(table) if has_rows else None, has_rows=has_rows)
+        return msgspec.structs.replace(state, has_own_keys=self.rules.policy == "auto")
 
     def prepare_keys(self, table: TableName, rows: Iterable[Row]) -> None:
         """Once the table has its columns. Raises Overtaken."""

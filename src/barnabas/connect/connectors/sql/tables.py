@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice, product
 from typing import Any, Final, NamedTuple
@@ -85,7 +85,9 @@ class _Misfit(Exception):
 class Tables:
     """Each change of a table has a transaction of its own, because MariaDB commits at it."""
 
-    def __init__(self, database: Database, settings: SinkSettings) -> None:
+    def __init__(self, database: Database, settings: SinkSettings, lose: Callable[[str, str], None]) -> None:
+        """`lose` hears of a table and a field of which its column takes only a part."""
+        self._lose: Final = lose
         self._database: Final = database
         self._settings: Final = settings
         self._layouts: Final[dict[TableName, Layout]] = {}
@@ -201,6 +203,8 @@ class Tables:
                     f"the key: let the sink create a new table, or add {name} to round.fields"
                 )
             self._warn_of_form(column.name, table=str(change.table))
+            if {name, "*"}.isdisjoint(self._settings.round_fields):
+                self._lose(str(change.table), name)
         if (logical := time_type(field.schema)) and str(value).lstrip("-").isdecimal():
             if int(value):  # zero is the same in every unit
                 self._check_unit(change.table, column, logical, int(value))
@@ -280,13 +284,13 @@ class Tables:
             self._database.zone,
             may_round=may_round,
             is_key=name in change.key,
-            may_widen=self._settings.auto_evolve,
+            may_widen=self._settings.evolves,
         )
 
     def _needs_column(self, field: Field, *, is_new: bool = False) -> bool:
         """A null without a schema says nothing of its type. A value from the headers alone makes no record bad."""
         if field.source is not None and field.source.form is None:
-            return not field.source.role and (is_new or self._settings.auto_evolve)
+            return not field.source.role and (is_new or self._settings.evolves)
         return field.schema is not None or field.value is not None
 
     def _lacking(self, change: Change, layout: Layout) -> list[str]:
@@ -346,7 +350,7 @@ class Tables:
         if keys := [name for name in lacking if name in change.key]:
             kind = MissingTarget if keys[0] in self._settings.pk_fields else DataError
             raise kind(f"the table {change.table} has no column for the primary key's field {keys[0]}")
-        if lacking and not self._settings.auto_evolve:
+        if lacking and not self._settings.evolves:
             raise DataError(f"the table {change.table} has no column {lacking[0]}: add it, or set auto.evolve=true")
         return [f"ALTER TABLE {table} ADD {self._definition(change, name)}" for name in lacking]
 
@@ -395,7 +399,7 @@ class Tables:
             if is_done or index_on(database, table, old) is None:
                 return
         problem = f"the source has a new primary key: give {table} the primary key ({', '.join(change.key)})"
-        if not self._settings.auto_evolve or not may_remove:
+        if not self._settings.evolves or not may_remove:
             raise DataError(f"{problem}, or set {'auto.evolve=true' if may_remove else 'stale.rows=remove'}")
         try:
             with database.connection.begin():
@@ -444,7 +448,7 @@ class Tables:
                 cure += " (by way of text, to keep the older rows' digits, unless the source's column was widened too)"
         if isinstance(misfit.error, Rounded) and misfit.name not in change.key:
             cure += f", or add {misfit.name} to round.fields"
-        if can_alter and self._settings.auto_evolve:
+        if can_alter and self._settings.evolves:
             try:
                 self._alter(change.table, column, wider)
             except exc.DBAPIError as error:

@@ -19,7 +19,7 @@ from pyiceberg.table.snapshots import Operation
 from barnabas.connect.api import ConnectError, FatalError
 from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.epochs import Epochs
-from barnabas.connect.changes.headers import LatestSnapshot
+from barnabas.connect.changes.headers import Epoch, LatestSnapshot
 from barnabas.connect.changes.target_table_state import Chore, Rules, TargetTableState, after_all
 from barnabas.connect.connectors.cautions import Warn
 from barnabas.connect.connectors.iceberg.columns import aliases_in, other_names
@@ -125,6 +125,10 @@ class Store:
         key = self._key_of(table.metadata, state)
         columns = rows.select([files.schema.find_field(id).name for id in key])
         outcome = self._outcome(table, columns, waiting.marks, state)
+        if outcome.empties and self._rules.policy != "remove" and audit_of(table.metadata).has_others:
+            raise ConnectError(
+                f"another program has just written to {'.'.join(table.name())}, which is to be truncated"
+            )
         replaced = self._indexed(files, state).find(outcome.last) if outcome.last and not outcome.empties else {}
         added = list(files.write_rows(self._new_rows(files, rows, outcome, replaced)))
         added += self._write_deletes(files, replaced)
@@ -328,6 +332,14 @@ def ids_by_name(metadata: TableMetadata) -> dict[str, int]:
     """Also by the names that the columns had before."""
     columns, aliases = metadata.schema().as_struct(), aliases_in(list(metadata.name_mapping() or ()))
     return {name: it.field_id for it in columns.fields for name in (it.name, *other_names(it, columns, aliases))}
+
+
+def empties(table: Table, epoch: Epoch | None, *, is_truncate: bool) -> bool:
+    """Whether an event would truncate the table as it is stored."""
+    if epoch is None:
+        return is_truncate
+    epochs = _epochs_in(table) or Epochs.first(epoch, is_truncate=is_truncate, has_rows=True)
+    return epochs.after(epoch, is_truncate=is_truncate)[1] == "empty"
 
 
 def _epochs_in(table: Table) -> Epochs | None:

@@ -18,8 +18,8 @@ from pyiceberg.types import NestedField, StructType
 from barnabas.connect.api import ConnectError, FatalError, TopicPartition
 from barnabas.connect.api.tables import Doubt
 from barnabas.connect.changes.decoder import Pattern, field_at
-from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, LatestSnapshot
-from barnabas.connect.changes.target_table_state import Key, Rules, TargetTableState
+from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, Epoch, LatestSnapshot
+from barnabas.connect.changes.target_table_state import CannotFollow, Key, Rules, TargetTableState
 from barnabas.connect.connectors.arrow_rows import Rejected
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import known_schema, with_true_row
@@ -27,11 +27,11 @@ from barnabas.connect.connectors.iceberg import offsets
 from barnabas.connect.connectors.iceberg.columns import arrow_schema, other_names
 from barnabas.connect.connectors.iceberg.expiry import expire
 from barnabas.connect.connectors.iceberg.mirror import defaults
-from barnabas.connect.connectors.iceberg.mirror.audit import is_empty
+from barnabas.connect.connectors.iceberg.mirror.audit import audit_of, is_empty
 from barnabas.connect.connectors.iceberg.mirror.edits import Edit, Edits, with_value
 from barnabas.connect.connectors.iceberg.mirror.files import optional
 from barnabas.connect.connectors.iceberg.mirror.outcome import Mark
-from barnabas.connect.connectors.iceberg.mirror.store import Store, Waiting, ids_by_name, stored_key
+from barnabas.connect.connectors.iceberg.mirror.store import Store, Waiting, empties, ids_by_name, stored_key
 from barnabas.connect.connectors.iceberg.rows import RowMaker, texts_of
 from barnabas.connect.connectors.iceberg.settings import IcebergSettings
 from barnabas.connect.connectors.iceberg.state import state_in
@@ -86,9 +86,11 @@ class Mirror(Target):
         self._fields: Key = ()
         """Those of the present record's key, if it is a captured one and no setting names the id columns."""
         self._last_said: object = None
+        self._last_epoch: Epoch | None = None
         self._partitions: Final[dict[str, str]] = {}
         self._passed: dict[str, str] = {}
         self._owes_defaults = False
+        self._suspected: Final[set[tuple[str, str]]] = set()
 
     def _read_columns(self) -> None:
         super()._read_columns()
@@ -145,7 +147,7 @@ class Mirror(Target):
         if partitions:
             self._partitions[name] = str(partitions)
         if partitions > 1 and any(it.key is None and field_at(it.value, "op") != "t" for it in records):
-            self._warn(_NO_KEY, topic)
+            self._suspect(_NO_KEY, topic)
 
     def prepare(self, record: SinkRecord) -> None:
         if self._pattern and (row := self._pattern[0].row_of(record)):
@@ -158,6 +160,8 @@ class Mirror(Target):
         self._fields = tuple(sorted(record.key)) if is_keyed else ()
         if latest and edit.action != "skip" and not self._still_counts(edit, latest):
             edit = Edit("skip", record)
+        if edit.action not in ("skip", "tell"):
+            self._check_truncation(EPOCH.read(record), is_truncate=edit.action == "truncate")
         if edit.action == "write":
             super().prepare(edit.row)
             self._record_columns(record)
@@ -172,10 +176,29 @@ class Mirror(Target):
             pattern = self._edits.pattern(record)
             self._pattern = (pattern, self._prepared[record.offset]) if pattern else None
 
+    def _check_truncation(self, epoch: Epoch | None, *, is_truncate: bool) -> None:
+        is_new = (is_truncate or epoch != self._last_epoch) and self._rules.policy != "remove"
+        if (
+            is_new
+            and empties(self._table, epoch, is_truncate=is_truncate)
+            and audit_of(self._table.refresh().metadata).has_others
+        ):
+            raise CannotFollow(
+                f"{'.'.join(self._table.name())} cannot be truncated, because another program has written to it: "
+                "empty it yourself, or set stale.rows=remove"
+            )
+        self._last_epoch = epoch
+
+    def _suspect(self, warning: str, field: str) -> None:
+        self._warn(warning, field)
+        if (warning, field) not in self._suspected:
+            self._suspected.add((warning, field))
+            self._store.doubt(Doubt(warning, field))
+
     def _looking_ahead(self, latest: LatestSnapshot) -> TargetTableState:
         if (event := (latest, self._fields)) != self._last_event:
-            self._last_event = event
             self._ahead = self._store.after(self._table, [Mark("write", None, *event)], self._ahead)
+            self._last_event = event
         assert self._ahead is not None
         return self._ahead
 
@@ -227,7 +250,7 @@ class Mirror(Target):
                 if column.role == "dropped":
                     self._warn(_DROPPED, name)
                 elif column.earlier and f"{defaults.PROPERTY}{self._ids[name]}" not in self._table.properties:
-                    self._warn(_NO_DEFAULT, name)
+                    self._suspect(_NO_DEFAULT, name)
 
     def _properties_for(self, record: SinkRecord, new: Sequence[NestedField]) -> dict[str, str]:
         self._owes_defaults = True
@@ -317,9 +340,9 @@ class Mirror(Target):
                 raise DataError(f"the record's key and its row differ in {self._key_names()}, so a delete would miss")
         elif record.key is None:
             if record.original_partition:
-                self._warn(_OTHER_KEY, self._key_names())
+                self._suspect(_OTHER_KEY, self._key_names())
         elif [str(record.key)] != [str(edit.row.value.get(name)) for name in key]:
-            self._warn(_OTHER_KEY, self._key_names())
+            self._suspect(_OTHER_KEY, self._key_names())
         if edit.before and not self._is_key(record.key):
             old = self._key_in(with_value(record, edit.row.value_schema, edit.before))
             if old != key:
@@ -368,7 +391,11 @@ class Mirror(Target):
             **self._aliases,
             **{it.field_id: other_names(it, self._columns, self._aliases) for it in columns.fields},
         }
-        return RowMaker(columns, aliases, self, self._rounded, self._warn, schema, texts)
+
+        def needs_column(path: str) -> bool:
+            return path not in self._ids and self._needs_column(path)
+
+        return RowMaker(columns, aliases, self, self._rounded, self._warn, schema, texts, needs_column)
 
     def _write(self, table: Table, rows: pyarrow.Table, reached: Mapping[str, str], more: Mapping[str, str]) -> None:
         known = [it._replace(missing=tuple(present_id(table.metadata, id) for id in it.missing)) for it in self._marks]
@@ -390,6 +417,8 @@ class Mirror(Target):
                 if not tries_left:
                     raise
                 table.refresh()
+            except CannotFollow as error:  # it is new since the records were prepared, so they must be read again
+                raise ConnectError(str(error)) from None
             else:
                 return
 
