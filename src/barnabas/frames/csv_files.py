@@ -42,8 +42,13 @@ _SPELLINGS: Final = {
     "TIMESTAMP": _MOMENT,
     "TIMESTAMPTZ": _MOMENT + r"(Z|[+-]\d\d(:?\d\d)?)",
 }
-_WITH_EXPONENT: Final = r"-?\d(\.\d+)?[eE][+-]\d\d"
-_NUMBER_OR_TIME: Final = r"[-+$€£(]? ?\d[\d.,'/: -]*([%$€£)]|[AP]M)?"
+_WITH_EXPONENT: Final = r"-?\d(\.\d+)?[eE][+-]\d{1,3}"
+_MONTH: Final = "(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*"
+_NUMBER_OR_TIME: Final = rf"(?i)[-+$€£(]{{0,2}} ?({_MONTH} |[.,])?\d([\d.,'/: -]|{_MONTH})*([%$€£)]|[ap]m|eur|usd|gbp)?"
+_NO_VALUE: Final = r"(?i)n/?a|null|none|nan|\\n|-"
+_MOST_PLACES: Final = 9
+_DIGITS_OF_FLOATS: Final = 17
+"""With more places than money has, these are a program's floats. As decimals, their products would overflow."""
 
 
 class Mention(NamedTuple):
@@ -93,7 +98,7 @@ def loaded(connection: duckdb.DuckDBPyConnection, schema: str, mention: Mention)
         if typed is None and (example := column.doubtful_cell()):
             doubts[name,] = (
                 f"The column {name} of {mention.name} has {example!r:.60}, so it is text. "
-                "For numbers or dates, convert it with replace, CAST or strptime."
+                f"Convert it, as in CAST(replace({quoted(name)}, ',', '') AS DOUBLE), or with strptime."
             )
     alias = quoted(PurePath(mention.name).name.split(".")[0] or "file")
     select = f"SELECT {', '.join(values)} FROM {table}"
@@ -120,24 +125,28 @@ class _Column:
 
     def doubtful_cell(self) -> str | None:
         """One that is more than digits, if most cells look like numbers or dates."""
-        (share,) = self._row(f"avg({_is(_NUMBER_OR_TIME)}::INT) FROM cells")
+        (share,) = self._row(f"avg({_is(_NUMBER_OR_TIME)}::INT) FROM cells WHERE NOT {_is(_NO_VALUE)}")
         if not share or share < 1 / 2:
             return None
         return self._first(f"NOT {_is(_NUMBER_OR_TIME)}") or self._first(f"NOT {_is('[0-9]+')}")
 
     def _type_with(self, point: str) -> str | None:
-        number, thousands = rf"{_WHOLE}({point}\d+)?", rf"-?([1-9]\d{{0,2}}{point}\d{{3}}|\d{{1,3}})"
-        if self._first(f"NOT {_is(f'{number}|{_WITH_EXPONENT}')}"):
+        if self._first(f"NOT {_is(f'{_WHOLE}({point}[0-9]+)?|-?{point}[0-9]+|{_WITH_EXPONENT}')}"):
             return None
         if self._first(_is(_WITH_EXPONENT)):
             return "DOUBLE"
-        whole, scale, scales, has_last_zero, are_thousands = self._row(
-            f"""max(length(regexp_extract(it, '[0-9]+'))), coalesce(max(scale), 0), count(DISTINCT scale),
-            bool_or(scale > 1 AND it LIKE '%0'), bool_and({_is(thousands)})
-            FROM (SELECT it, nullif(length(regexp_extract(it, '{point}(.+)', 1)), 0) AS scale FROM cells)"""
+        thousands = rf"-?([1-9]\d{{0,2}}{point}\d{{3}}|\d+)"
+        whole, scale, digits, may_be_thousands, may_be_versions = self._row(
+            f"""max(length(regexp_extract(it, '^-?([0-9]*)', 1))), max(length(regexp_extract(it, '{point}(.+)', 1))),
+            max(length(ltrim(regexp_replace(it, '[^0-9]', '', 'g'), '0'))), bool_and({_is(thousands)}),
+            count(DISTINCT fraction) > count(DISTINCT rtrim(fraction, '0'))
+            FROM (SELECT it, nullif(regexp_extract(it, '.*{point}0*[1-9].*'), '') AS fraction FROM cells)"""
         )
-        is_version = scales > 1 and has_last_zero  # 1.9 and 1.10
-        return None if is_version or are_thousands or whole + scale > MAX_DIGITS else f"DECIMAL({MAX_DIGITS}, {scale})"
+        if (scale and may_be_thousands) or may_be_versions:  # 1.200, or both 1.1 and 1.10
+            return None
+        if scale > _MOST_PLACES and digits <= _DIGITS_OF_FLOATS:
+            return "DOUBLE"
+        return f"DECIMAL({MAX_DIGITS}, {scale})" if whole + scale <= MAX_DIGITS else None
 
     def _first(self, condition: str) -> str | None:
         return next(iter(self._row(f"it FROM cells WHERE {condition} LIMIT 1")), None)

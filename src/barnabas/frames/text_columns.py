@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Any, Final, NamedTuple
 
 import pyarrow as pa
@@ -22,6 +23,8 @@ from barnabas.schemas.json.inference import Path
 _MARK: Final = "barnabas: "
 _SORTS: Final = re.compile(r"min|max|greatest|least|median|.*quantile.*|(list|array)_(\w*sort|grade_up|min|max|aggr.*)")
 _SORTS_BY_SECOND: Final = re.compile(r"arg_?m(in|ax).*|m(in|ax)_by")
+_CLEANS: Final = re.compile(r"[lr]?trim|(regexp_)?replace|lower|upper")
+_SET_OPERATIONS: Final = ("LOGICAL_UNION", "LOGICAL_EXCEPT", "LOGICAL_INTERSECT")
 _PASSES_ON: Final = ("OPERATOR_COALESCE", "CASE_EXPR")
 _EQUALS: Final = re.compile(r"COMPARE_((NOT)?EQUAL|(NOT_)?(IN|DISTINCT_FROM))")
 _CAST: Final = re.compile(rb"::|(try_)?cast\s*\(", re.IGNORECASE)
@@ -55,7 +58,10 @@ def check(connection: DuckDBPyConnection, statement: str, views: Sequence[View])
     ((plan,),) = connection.execute("SELECT json_serialize_plan(?)", [statement]).fetchall()
     for view in views:
         view.create(connection)
-    for doubt in _misuses(json.loads(plan), statement.encode()):
+    operators, text = json.loads(plan).get("plans", []), statement.encode()
+    for operator in operators:
+        _carry_marks(operator, text)
+    for doubt in _misuses(operators, text):
         raise QueryError(f"{doubt} To sort, compare or store it as text, cast it to VARCHAR.")
 
 
@@ -75,18 +81,40 @@ def _marked(type: DuckDBPyType, original: pa.DataType, doubts: Mapping[Path, str
     return "INTEGER" if type.id == "null" else str(type)
 
 
-def _misuses(node: Any, text: bytes) -> Iterator[str]:
+def _carry_marks(operator: dict[str, Any], text: bytes) -> list[list[str]]:
+    """Marks the references to values that have become VARCHAR below. Returns the doubts of each output column."""
+    inputs = [_carry_marks(child, text) for child in operator.get("children", [])]
+    for node in _nodes([each for key, each in operator.items() if key != "children"]) if len(inputs) == 1 else ():
+        if node.get("type") == "BOUND_REF" and node["return_type"]["id"] == "VARCHAR":
+            doubts = inputs[0][node["index"]] if node["index"] < len(inputs[0]) else []
+            node["return_type"]["marks"] = [_MARK + doubt for doubt in doubts]
+    if operator["type"] in ("LOGICAL_PROJECTION", "LOGICAL_AGGREGATE_AND_GROUP_BY"):
+        return [list(_doubts_of(it, text)) for it in (*operator.get("groups", []), *operator["expressions"])]
+    if operator["type"] in _SET_OPERATIONS:
+        return [list(chain(*column)) for column in zip(*inputs, strict=False)]
+    return inputs[-1] if "CTE" in operator["type"] and inputs else list(chain(*inputs))
+
+
+def _nodes(part: Any) -> Iterator[dict[str, Any]]:
+    if isinstance(part, dict):
+        yield part
+    for each in list(part.values()) if isinstance(part, dict) else part if isinstance(part, list) else ():
+        yield from _nodes(each)
+
+
+def _misuses(plan: Any, text: bytes) -> Iterator[str]:
     """The doubt of each column that a plan of `json_serialize_plan` sorts or compares."""
-    if isinstance(node, dict):
-        yield from (doubt for operand in _compared(node) for doubt in _doubts_of(operand, text))
-    for each in node.values() if isinstance(node, dict) else node if isinstance(node, list) else ():
-        yield from _misuses(each, text)
+    return (doubt for node in _nodes(plan) for doubt in _doubts_of(_compared(node), text))
+
+
+def _name(node: dict[str, Any]) -> str:
+    return str(node.get("name") or node.get("qname", {}).get("path", [""])[-1])
 
 
 def _compared(node: dict[str, Any]) -> list[Any]:
     """To be equal to a text is the same for a number and its text. A new table would lose the mark."""
     kind, children = str(node.get("comparison") or node.get("type")), node.get("children", [])
-    name = node.get("name") or node.get("qname", {}).get("path", [""])[-1]
+    name = _name(node)
     if kind.startswith("COMPARE_"):
         operands = children or [node[side] for side in ("left", "right") if side in node]
         is_text = all(each["return_type"]["id"] in ("VARCHAR", "ENUM") for each in operands)
@@ -106,7 +134,7 @@ def _doubts_of(node: Any, text: bytes) -> Iterator[str]:
         yield from (doubt for each in node for doubt in _doubts_of(each, text))
     elif isinstance(node, dict):
         yield from _marks_in(node.get("return_type"))
-        if node.get("type") in (None, *_PASSES_ON) or _is_implicit_cast(node, text):
+        if node.get("type") in (None, *_PASSES_ON) or _CLEANS.fullmatch(_name(node)) or _is_implicit_cast(node, text):
             yield from _doubts_of([each for key, each in node.items() if key != "when_expr"], text)
 
 

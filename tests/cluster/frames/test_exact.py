@@ -71,6 +71,9 @@ def test_a_scan_has_decimals_and_nulls_without_a_warning(kafka, topic):
         "SELECT max(amount) FROM {}",
         "SELECT min(coalesce(amount, '0')) FROM {}",
         "SELECT id FROM {} ORDER BY amount DESC LIMIT 1",
+        "SELECT max(replace(trim(amount), ',', '')) FROM {}",
+        "SELECT id, coalesce(amount, '0') AS v FROM {} WHERE id < 5 ORDER BY v",
+        "SELECT max(amount) FROM (SELECT amount FROM {} UNION ALL SELECT '1') WHERE amount <> 'n/a'",
         "SELECT * FROM {} ORDER BY 2",
         "SELECT id FROM {} WHERE amount > '5'",
         "SELECT id FROM {} WHERE amount = 999",
@@ -100,6 +103,7 @@ def test_a_mixed_column_is_not_sorted_or_compared(kafka, topic, query, text):
         ("SELECT amount FROM {} ORDER BY id", [["999"], ["1000"], ["n/a"]]),
         ("SELECT count(DISTINCT amount), max(id) FROM {} WHERE amount IS NOT NULL", [[3, 2]]),
         ("SELECT arg_max(amount, id) FROM {}", [["n/a"]]),
+        ("SELECT max(v) FROM (SELECT trim(amount) AS w, id::TEXT AS v FROM {})", [["2"]]),
         ("SELECT id FROM {} WHERE amount = 'n/a' OR amount LIKE 'x%' OR amount IN ('a', 'b')", [[2]]),
         ("SELECT max(amount::VARCHAR), min(CAST(amount AS TEXT)), max(length(amount)) FROM {}", [["n/a", "1000", 4]]),
     ],
@@ -131,6 +135,12 @@ def test_numbers_outside_a_sample_of_words_are_not_sorted_as_words(kafka, topic,
         (["3,50", "1,10"], "DECIMAL", [Decimal("3.5"), Decimal("1.1")]),
         (["1.200", "0.125"], "DECIMAL", [Decimal("1.2"), Decimal("0.125")]),
         (["0.5", "1e-05"], "DOUBLE", [Decimal("0.5"), Decimal("0.00001")]),
+        (["9e-7", "1.5e-3"], "DOUBLE", [Decimal("9e-7"), Decimal("0.0015")]),
+        ([".5", "-.25", "10.5"], "DECIMAL", [Decimal("0.5"), Decimal("-0.25"), Decimal("10.5")]),
+        (["2.5", "19.90"], "DECIMAL", [Decimal("2.5"), Decimal("19.9")]),
+        (["0.30000000000000004", "41.5"], "DOUBLE", [Decimal("0.30000000000000004"), Decimal("41.5")]),
+        (["1.000000000000000001"], "DECIMAL", [Decimal("1.000000000000000001")]),
+        (["1.200", "1500"], "VARCHAR", None),
         (["TRUE", "false"], "BOOLEAN", [True, False]),
         (["2026-03-04"], "DATE", None),
         (["2026-03-04 10:00:00"], "TIMESTAMP", ["2026-03-04T10:00:00"]),
@@ -139,7 +149,7 @@ def test_numbers_outside_a_sample_of_words_are_not_sorted_as_words(kafka, topic,
         (["2026-25-12"], "VARCHAR", None),
         (["1.200", "7"], "VARCHAR", None),
         (["1,200", "7"], "VARCHAR", None),
-        (["1.9", "1.10"], "VARCHAR", None),
+        (["1.1", "1.10"], "VARCHAR", None),
         (["12E45", "7"], "VARCHAR", None),
         (["NO", "NO"], "VARCHAR", None),
         (["00501", "10001"], "VARCHAR", None),
@@ -151,6 +161,15 @@ def test_a_column_of_a_file_has_a_type_only_beyond_doubt(query, cells, type, val
     Path("it.csv").write_text("name;x\r\n" + "".join(f"tea;{each}\r\n" for each in cells))
     rows = query("SELECT x, typeof(x) FROM 'it.csv'")
     assert ([row[0] for row in rows], rows[0][1].split("(")[0]) == (values or cells, type)
+
+
+@pytest.mark.parametrize(
+    "cells", ["999 1000 NA NA NA", "04-Mar-2026 01-Apr-2026", "9:05am 10:00am", "-$5.00 $10.00", "999EUR 1000EUR"]
+)
+def test_text_that_stands_for_numbers_or_times_is_not_sorted(query, cells):
+    Path("it.csv").write_text("name;x\n" + "".join(f"tea;{each}\n" for each in cells.split()))
+    assert "The column x of it.csv has" in query("SELECT max(x) FROM 'it.csv'")
+    assert query("SELECT max(name) FROM 'it.csv'") == [["tea"]]
 
 
 def test_the_doubtful_numbers_of_a_file_are_joined_as_text_but_not_sorted(kafka, topic, query):

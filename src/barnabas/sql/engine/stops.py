@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from typing import Any, Final, Literal
 
@@ -37,10 +38,10 @@ class Stopped(StreamsError):
             if error.offset is None
             else f"the record in topic {error.topic}, partition {error.partition}, offset {error.offset}"
         )
-        alter, result = f"ALTER QUERY {quote(plan.id)} WITH", (plan.target or plan.sources[0]).topic
-        self._dead_letters: Final = (
-            f"{alter} ({DEAD_LETTER_TOPIC}={string(dead_letter_topic(result[:_LONGEST_STEM]))});"
-        )
+        # Dead letters have all fields of the source, so an ACL for the result's prefix must not cover them.
+        stem = re.sub(r"[^\w.-]", "_", f"{plan.sources[0].topic}-{plan.id}", flags=re.ASCII)[:_LONGEST_STEM]
+        alter = f"ALTER QUERY {quote(plan.id)} WITH"
+        self._dead_letters: Final = f"{alter} ({DEAD_LETTER_TOPIC}={string(dead_letter_topic(stem))});"
         position = string(f"{error.topic}:{error.partition}:{error.offset}")
         self._skip: Final = None if error.offset is None else f"{alter} ({SKIP_RECORD}={position});"
         super().__init__(f"The query has stopped at {self.place}. To go on, run {self._skip or self._dead_letters}")

@@ -43,7 +43,9 @@ def windows_of(window: Window, silence: int | None, dialect: Dialect, *, is_fina
     else:
         of_final = DEFAULT_GRACE_MS if dialect.waits_for_disorder else min(size // 60, _MINUTE_MS)
         grace = of_final if is_final else default_grace(size)
-        grace = grace if retention is None else min(grace, max(retention - size, 0))
+        if retention is not None and retention >= size:
+            grace = min(grace, max(retention - size, DEFAULT_GRACE_MS if dialect.waits_for_disorder else 0))
+            retention = max(retention, size + grace)
     if retention is not None and retention < size + grace:
         raise SqlError("RETENTION must be at least the window's size plus its GRACE PERIOD.", window.position)
     retention = retention or max(_DEFAULT_RETENTION_MS, size + grace + _CLOSED_WINDOWS_KEPT * advance)

@@ -91,7 +91,7 @@ class TimedStore(Store[K, V]):
         super().__init__(name, key, value, backend, budget)
         self.retention_ms: Final = retention_ms
         self._retention: Final = FOREVER if retention_ms is None else min(retention_ms, FOREVER)
-        self._segment_ms: Final = max(self._retention // 2, _MIN_SEGMENT_MS)
+        self._segment_ms = max(self._retention // 2, _MIN_SEGMENT_MS)
         self._indexed: Final = indexed
         self._suffix_size: Final = suffix_size
 
@@ -103,6 +103,10 @@ class TimedStore(Store[K, V]):
         self._expired: Sequence[Span] = ()
 
     def attach(self, changelog_id: str) -> None:
+        earlier, _, segment = self._backend.checkpoint.origin.rpartition(" ")
+        is_same = self._indexed and f"{earlier} {self._segment_ms}" == f"{changelog_id} {self._layout()}"
+        if is_same and segment.isdecimal() and self._segment_ms <= 2 * int(segment) <= 4 * self._segment_ms:
+            self._segment_ms = int(segment)  # a small change of the grace is not worth a restore
         super().attach(changelog_id)
         last = self._cache.first(time_span(DATA, self._time + 1, FOREVER), reverse=True)
         self._furthest = EARLIEST if last is None else time_of(last[0])

@@ -73,7 +73,7 @@ async def test_dead_letters_take_such_records_on_every_server_and_after_a_restar
     async with server() as sql:
         await write(sql, b'{"qty": "many"}', b'{"qty": 1}')
         await sql.until_rows("SELECT share FROM shares;", [(3,), (2,), (12,)])
-        letters = await records_of(sql, "SHARES-dead-letters")
+        letters = await records_of(sql, f"orders-{id}-dead-letters")
         assert [it.value for it in letters] == [b'{"qty": 0}', b'{"qty": "many"}']
 
 

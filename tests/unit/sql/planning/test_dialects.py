@@ -117,8 +117,9 @@ def test_an_outer_join_without_a_grace_waits_for_its_window_and_a_minute():
     assert pass_time(61_001) == [("a", "a"), ("b", None)]
 
 
-def test_a_short_final_window_takes_rows_in_ordinary_disorder():
-    select = "SELECT COUNT(*) FROM sales WINDOW TUMBLING (SIZE 1 SECOND) EMIT FINAL"
+@pytest.mark.parametrize("retention", ["", ", RETENTION 1 SECOND"])
+def test_a_short_final_window_takes_rows_in_ordinary_disorder(retention):
+    select = f"SELECT COUNT(*) FROM sales WINDOW TUMBLING (SIZE 1 SECOND{retention}) EMIT FINAL"
     session = Session(f"{SOURCES} CREATE TABLE out AS {select};")
     for time in 0, 31_000, 999, 61_000:
         session.send("SALES", "a", ("tea", 1), time)
