@@ -2,11 +2,12 @@
 
 import tracemalloc
 import uuid
+from contextlib import closing
 
 import pytest
 
 from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
-from barnabas.connect.connectors.sql import written_keys
+from barnabas.connect.connectors.sql import stored_rows, written_keys
 from barnabas.connect.connectors.sql.sink import SqlSink
 from barnabas.connect.data import DataError
 from barnabas.connect.driver import SinkDriver
@@ -183,6 +184,22 @@ def test_a_truncation_waits_if_nothing_shows_whose_the_rows_are(copy):
         with pytest.raises(DataError, match="cannot tell"):
             copy.send(driver, truncation)
     assert copy.ids() == [1]
+
+
+def test_a_comparison_reads_in_pages_and_holds_no_transaction(copy, monkeypatch):
+    monkeypatch.setattr(stored_rows, "PAGE_ROWS", 2)
+    table = CapturedTable(partitions=1)
+    table.key = ("name", "id")
+    events = filled(table, *range(8, 13))
+    with copy.driver() as driver:
+        copy.send(driver, *events)
+        tables = stored_rows.SqlTargetTables(driver.task.settings, None)
+    with closing(tables._database):
+        pages = []
+        for page in tables.target_table("t", events[0]).stored():
+            assert not tables._database.connection.in_transaction()
+            pages.append([int(row["id"]) for row in page])
+    assert pages == [[8, 9], [10, 11], [12]]
 
 
 def test_consent_to_a_large_removal_spares_the_rows_of_another_program(copy):

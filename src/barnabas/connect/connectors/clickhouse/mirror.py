@@ -10,7 +10,7 @@ Each sink has its own entry for the table, and reads those of the others before 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -143,7 +143,7 @@ class Mirror:
             values: dict[str, Any] = {}
             schema = None
         else:
-            values, schema, key = self._row(event)
+            values, schema, key = row_of(event, self._settings.round_fields, self._warn)
             table = await self._target.ensure(values, schema, key, event.columns)
         await self._load(table)
         latest = COPY.read(record)
@@ -160,22 +160,6 @@ class Mirror:
         if not key or not verdict or is_written:
             return None
         return await self._write(event, values, schema, latest)
-
-    def _row(self, event: ChangeEvent) -> tuple[dict[str, Any], Schema | None, tuple[str, ...]]:
-        """A delete has only the fields of the key."""
-        record, schema, row = event.record, event.schema, event.row if event.action == "write" else None
-        if record.key is None:
-            raise MissingKey("the record has no key, which a mirror needs")
-        if not isinstance(record.key, dict) or not record.key:
-            raise DataError("a mirror needs keys that are structs or JSON objects: check the converters")
-        key, inner = tuple(record.key), record.copy()
-        inner.value, inner.value_schema = (record.key, record.key_schema) if row is None else (row, schema)
-        inner = with_true_row(inner, self._settings.round_fields, self._warn, takes_text=True, merges=True)
-        values = fields_of(inner.value, inner.value_schema)
-        values = {name: values.get(name) for name in key} if row is None else record.key | values
-        if any(values.get(name) is None for name in key):
-            raise DataError(f"the row lacks a value for its key ({', '.join(key)})")
-        return values, known_schema(inner), key
 
     async def _load(self, table: Table) -> None:
         if table is self._table:
@@ -320,7 +304,7 @@ class Mirror:
             with suppress(DataError):  # the record meets that error in its turn
                 later = self._decoder.decode(record) if record.offset > event.record.offset else None
                 if later and self._taken_over(later) == self._taken_over(event):
-                    values = self._row(later)[0]
+                    values = row_of(later, self._settings.round_fields, self._warn)[0]
                     cells = layout.cells({name: values.get(name) for name in self._own.key})
                     yield b"".join(cells[name] for name in self._own.key)
 
@@ -390,6 +374,25 @@ class Mirror:
             f"INSERT INTO {table} ({kept}, {version}, {is_deleted}) "
             f"SELECT {kept}, {version} + 1, 1 FROM {table} FINAL WHERE NOT {is_deleted} AND {condition}"
         )
+
+
+def row_of(
+    event: ChangeEvent, rounded: Collection[str], warn: Warn
+) -> tuple[dict[str, Any], Schema | None, tuple[str, ...]]:
+    """The values, their schema and the key's fields. A delete has only those fields."""
+    record, schema, row = event.record, event.schema, event.row if event.action == "write" else None
+    if record.key is None:
+        raise MissingKey("the record has no key, which a mirror needs")
+    if not isinstance(record.key, dict) or not record.key:
+        raise DataError("a mirror needs keys that are structs or JSON objects: check the converters")
+    key, inner = tuple(record.key), record.copy()
+    inner.value, inner.value_schema = (record.key, record.key_schema) if row is None else (row, schema)
+    inner = with_true_row(inner, rounded, warn, takes_text=True, merges=True)
+    values = fields_of(inner.value, inner.value_schema)
+    values = {name: values.get(name) for name in key} if row is None else record.key | values
+    if any(values.get(name) is None for name in key):
+        raise DataError(f"the row lacks a value for its key ({', '.join(key)})")
+    return values, known_schema(inner), key
 
 
 async def register(table: Table, state: StateTable) -> None:

@@ -1,4 +1,4 @@
-"""Reads the Iceberg sink's target tables for `barnabas connector verify`."""
+"""Reads the Iceberg sink's target tables for a comparison."""
 
 from __future__ import annotations
 

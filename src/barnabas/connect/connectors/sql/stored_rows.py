@@ -1,4 +1,4 @@
-"""Reads the SQL sink's target tables for `barnabas connector verify`.
+"""Reads the SQL sink's target tables for a comparison.
 
 Only the database knows what it makes of a value. So the source's rows pass through a temporary table with the target
 table's types, and one query reads both.
@@ -15,14 +15,14 @@ from sqlalchemy import exc
 from barnabas.connect.api.comparison import UNFIT, Cells, Incomparable
 from barnabas.connect.connectors.sql.changes import Change, Changes
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
-from barnabas.connect.connectors.sql.layout import Column, ask, hides_rows, quoted, read_layout
+from barnabas.connect.connectors.sql.layout import Column, ask, hides_rows, key_range, quoted, read_layout, unique_keys
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Shape, Statements, Values, Warnings
 from barnabas.connect.connectors.sql.tables import Tables
 from barnabas.connect.connectors.sql.values.writers import Writer
 from barnabas.connect.data import SinkRecord
 
-_CHUNK: Final = 1000
+PAGE_ROWS = 1000
 
 
 class _Refused(Incomparable):
@@ -76,24 +76,26 @@ class SqlTargetTable(Tables):
             return read_layout(self._database, self._name).columns != self._layout.columns
 
     def stored(self) -> Iterator[list[Cells]]:
-        database, query = self._database, self._select(self._all, quoted(self._database, *self._name))
-        if database.dialect != "sqlite":
+        """Each page has a transaction of its own, because a comparison reads slowly."""
+        database, table = self._database, quoted(self._database, *self._name)
+        with self._transaction():
+            indexes = unique_keys(database, self._name).values()
+        order = next((it for it in indexes if set(it) == set(self.key)), self.key)
+        key, places = [f"{table}.{quoted(database, it)}" for it in order], list(map(self.columns.index, order))
+        query, last = self._select(self._all, table), None
+        has_key = " AND ".join(f"{it} IS NOT NULL" for it in key)
+        with self._transaction():
+            rows = ask(database, f"{query} WHERE NOT ({has_key}) LIMIT {PAGE_ROWS + 1}")
+        if len(rows) > PAGE_ROWS:
+            raise Incomparable("the copy has many rows without a key")
+        while last is None or rows:
+            if rows:
+                yield _cells(self._all, rows)
+            tests, values = key_range(database, key, last, None)
+            page = f"{query} WHERE {' AND '.join([has_key, *tests])} ORDER BY {', '.join(key)} LIMIT {PAGE_ROWS}"
             with self._transaction():
-                options = {"stream_results": True, "max_row_buffer": _CHUNK}
-                with database.connection.exec_driver_sql(query, (), options) as result:
-                    yield from (_cells(self._all, rows) for rows in result.partitions(_CHUNK))
-            return
-        key, last = ", ".join(quoted(database, name) for name in self.key), list[object]()
-        while True:  # in SQLite, one long query would lock the sink out
-            after = f"WHERE ({key}) > ({', '.join('?' * len(last))})" if last else ""
-            with self._transaction():
-                rows = _cells(self._all, ask(database, f"{query} {after} ORDER BY {key} LIMIT {_CHUNK}", *last))
-            if not rows:
-                return
-            last = [rows[-1][name] for name in self.key]
-            if None in last:
-                raise Incomparable("the copy has many rows without a key")
-            yield rows
+                rows = ask(database, page, *values)
+            last = [rows[-1][at] for at in places] if rows else []
 
     def written(self, records: Sequence[SinkRecord]) -> list[Cells]:
         alike: dict[tuple[tuple[str, ...], tuple[tuple[str, object], ...]], list[Values]] = {}

@@ -27,6 +27,7 @@ _READERS: Final = {
     "MariadbSource": "mysql.originals:MariadbTables",
     "SqlSink": "sql.stored_rows:SqlTargetTables",
     "DebeziumSqlSink": "sql.stored_rows:SqlTargetTables",
+    "ClickHouseSink": "clickhouse.stored_rows:ClickHouseTargetTables",
     "IcebergSink": "iceberg.stored_rows:IcebergTargetTables",
 }
 """By the connector's class. Each needs its extra, so it is imported late."""
