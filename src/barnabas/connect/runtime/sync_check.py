@@ -76,6 +76,9 @@ class AppliesChanges(Protocol):
         """With those of earlier tasks. The worker calls it in its own thread."""
         ...
 
+    def expect(self, offsets: Mapping[TopicPartition, int]) -> None:
+        """The group's offsets of the partitions that are being opened. The target must have all before them."""
+
     def reopen(self, topic: str, tables: Collection[str]) -> object:
         """An earlier task has written to these. It may be a coroutine function."""
 
@@ -193,6 +196,9 @@ class SyncCheck:
             else:
                 topic.own[partition] = replace(Progress.first(starts[partition], _now()), is_late=partition[0] in begun)
         self._adopt(committed, names)
+        self._sink.expect(
+            {partition: committed[partition].offset for partition in partitions if partition in committed}
+        )
         for name in names:
             if tables := {it for each in self._topics[name].own.values() for it in each.tables}:
                 await self._attempt.call(self._sink.reopen, name, sorted(tables))
