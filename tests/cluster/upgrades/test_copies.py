@@ -46,6 +46,8 @@ def test_a_copy_goes_through_an_upgrade_and_a_rollback(postgres, tmp_path, exact
             site.wait_for("in sync", site.source)
             assert site.reads() == 0
             site.swap_in("SELECT * FROM t WHERE id > 1")
+            site.wait_for_rows(range(1, 12), "out of sync")  # nothing shows who has written the row 1
+            site.obey()
             site.wait_for_rows(range(2, 12))
             assert site.reads() == 10
             worker.stop()

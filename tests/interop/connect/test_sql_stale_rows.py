@@ -211,6 +211,7 @@ def test_consent_to_a_large_removal_spares_the_rows_of_another_program(copy):
         command = copy.state(driver).command
     with copy.driver(dict([command.split()[-1].split("=")])) as driver:
         copy.send(driver, *filled(table, 1))
+        copy.wait(driver)
         assert (copy.ids(), copy.state(driver).state) == ([1, 999], "out of sync")
 
 

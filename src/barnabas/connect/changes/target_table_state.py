@@ -78,7 +78,10 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
     source: str | None
     """The source table of its events. None once several have written to it, and then no repair removes a row."""
     is_mixed: bool = False
-    """It has rows of unknown origin: from before its first event, or from events without the header."""
+    """It has rows of unknown origin: from before its first event, or from events without the header.
+
+    It is also set when the user lets rows go that a removal has spared.
+    """
     newest: int = 0
     """The highest number of any event. Above `snapshot`, it shows that the source has finished or given up that one."""
     removal: int = 0
@@ -141,7 +144,8 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
         if rules.policy == "keep" and self.removal:
             return replace(self, removal=0, is_noting=False, obstacle="")
         if self.is_noting and rules.confirmed.get(self.source or "") == str(self.snapshot):
-            return replace(self, confirmed=self.snapshot)
+            is_for_others = self.has_spared and self.confirmed != self.snapshot
+            return replace(self, confirmed=self.snapshot, is_mixed=self.is_mixed or is_for_others)
         return self
 
     def written_by(self, sink: str) -> TargetTableState:
@@ -255,6 +259,11 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
         is_own = len(self.writers) < 2 and (rules.policy == "remove" or not (self.is_mixed or self.is_archive))
         return self.source is not None and (is_own or self.confirmed == self.snapshot)
 
+    @property
+    def has_spared(self) -> bool:
+        """Whether the sink has removed its own stale rows, and found others."""
+        return self.obstacle == "found" and self.floor == self.snapshot
+
     def removes_any_row(self, rules: Rules) -> bool:
         """Whether the user has let a removal take rows that the sink has not written. Lifting the brake does not."""
         was_told = self.is_mixed or len(self.writers) > 1
@@ -267,7 +276,7 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
         if self.is_complete and self.may_remove(rules):
             if self.obstacle == "refused" and not is_overdue:
                 return None
-            if self.obstacle == "found" and self.floor == self.snapshot:
+            if self.has_spared:
                 return "remove" if is_overdue or self.removes_any_row(rules) else None
             if rules.policy == "remove" or self.snapshot in (self.floor, self.confirmed):
                 return "remove"

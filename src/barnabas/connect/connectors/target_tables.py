@@ -81,6 +81,12 @@ def _state_with_stale_rows(state: TargetTableState) -> TableState:
             *state.excess
         )
         return TableState("waiting", why, f"barnabas connector alter SINK --set {confirmation}")
+    elif state.has_spared and state.confirmed != state.snapshot:
+        why = (
+            f"{found}, and the sink is not known to have written them. "
+            "The command removes them. If they are to stay, set stale.rows=keep"
+        )
+        return TableState("out of sync", why, f"barnabas connector alter SINK --set {confirmation}")
     else:
         why = (
             f"{found}, and others may have written them: "

@@ -68,7 +68,7 @@ class ClickHouseTargetTables:
 
     def target_table(self, target: str, sample: SinkRecord) -> ClickHouseTargetTable | None:
         table = _described(self._settings, self._settings.table_of(sample.topic))
-        return table and ClickHouseTargetTable(self._settings, table, sample)
+        return None if table is None else ClickHouseTargetTable(self._settings, table, sample)
 
     def stop(self) -> None:
         """Each request has had a connection of its own."""
@@ -146,13 +146,14 @@ class ClickHouseTargetTable:
         if (layout := self._layouts.get(shape)) is None:
             layout = Layout(self._table, shape[1], schema, settings.round_fields, skips=settings.skips_unknown_fields)
             self._layouts[shape] = layout
+        cells = dict[str, Any]()
         try:
-            cells: dict[str, Any] = layout.cells(values)
+            cells.update(layout.cells(values))
         except DataError:
-            cells = layout.cells({name: values[name] for name in self.key})
+            cells.update(layout.cells({name: values[name] for name in self.key}))
             for name in values.keys() - cells.keys():
                 try:
-                    cells |= layout.cells({name: values[name]})
+                    cells.update(layout.cells({name: values[name]}))
                 except DataError:
                     cells[name] = UNFIT
         if len(self.columns) + 2 == len(self._table.columns):

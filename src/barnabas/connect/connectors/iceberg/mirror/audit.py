@@ -30,7 +30,7 @@ def audit_of(metadata: TableMetadata) -> Audit:
     """With the snapshots since the sink's last commit."""
     stored = msgspec.json.decode(metadata.properties.get(AUDIT, "{}"), type=Audit)
     later = [it for it in metadata.snapshots if (it.sequence_number or 0) > stored.sequence]
-    has_gap = stored.sequence > 0 and len(later) < metadata.last_sequence_number - stored.sequence
+    has_gap = stored.sequence > 0 and len(later) < metadata.next_sequence_number() - 1 - stored.sequence
     has_others = stored.has_others or has_gap or any(_adds_rows(it, is_known=stored.sequence > 0) for it in later)
     current, doubt = metadata.current_snapshot(), stored.doubt
     is_rolled_back = ((current and current.sequence_number) or 0) < stored.sequence
