@@ -26,7 +26,7 @@ from barnabas.connect.api.signals import STORE_OFFSETS
 from barnabas.connect.herder.config_records import Config, Record, Signal
 from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.runs import Parts
-from barnabas.connect.herder.table_claims import Copy, may_signal, without_prefix
+from barnabas.connect.herder.table_claims import SinkTable, may_signal, without_prefix
 from barnabas.connect.runtime.verify.comparison import Progress, Verdict
 from barnabas.connect.runtime.verify.harm import Harm
 from barnabas.connect.runtime.verify.standing import Repair, Standing
@@ -100,10 +100,10 @@ class _Turns:
     def __init__(self, parts: Parts, sink: str, slot: trio.Lock) -> None:
         self._parts, self._claims, self._sink, self._slot = parts, parts.claims, sink, slot
         self._interval: Final = parts.worker.settings.compare_interval_ms
-        self._heard: Mapping[str, Copy] = {}
+        self._heard: Mapping[str, SinkTable] = {}
         self._marks: dict[str, _Mark] = {}
         """Of the tables whose turn has come."""
-        self._look_at, self._backoff = -inf, ExponentialBackoff(_POLL_SECONDS, _LONGEST_PAUSE)
+        self._poll_at, self._backoff = -inf, ExponentialBackoff(_POLL_SECONDS, _LONGEST_PAUSE)
         """When to read the sink's offsets again."""
         self._messages: Final[dict[Repair, tuple[str, float]]] = {}
         """The signals that no source has confirmed, and when to send each again. Only here are the rows' keys."""
@@ -127,7 +127,7 @@ class _Turns:
             await trio.sleep(_POLL_SECONDS)
 
     @property
-    def _copies(self) -> Mapping[str, Copy]:
+    def _copies(self) -> Mapping[str, SinkTable]:
         return self._claims.copies(self._sink)
 
     def _standing(self, table: str) -> Standing:
@@ -159,12 +159,12 @@ class _Turns:
         due = {it for it, copy in self._copies.items() if stored(it).is_due(copy.claim, now, self._interval)}
         self._marks = {it: mark for it, mark in self._marks.items() if it in due and self._is_open(it, mark.turn)}
         if not due or not self._claims.is_running(self._sink):
-            self._look_at = -inf
+            self._poll_at = -inf
             self._backoff.reset()
             return
-        if due - self._marks.keys() or (trio.current_time() >= self._look_at and self._is_behind):
+        if due - self._marks.keys() or (trio.current_time() >= self._poll_at and self._is_behind):
             with trio.fail_after(_REQUEST_SECONDS):
-                await self._look(due)
+                await self._poll_offsets(due)
         if any(not mark.ends for mark in self._marks.values()):
             async with self._slot:
                 await self._compare()
@@ -176,7 +176,7 @@ class _Turns:
     def _is_open(self, table: str, turn: int) -> bool:
         return table in self._copies and self._standing(table).accepts(turn, self._copies[table].claim)
 
-    async def _look(self, due: Collection[str]) -> None:
+    async def _poll_offsets(self, due: Collection[str]) -> None:
         """The turns are read before the offsets, so these lie beyond whatever has raised a doubt."""
         turns = {table: self._standing(table).turn for table in due}
         topics = {table: self._copies[table].topics for table in due}
@@ -186,8 +186,8 @@ class _Turns:
             mark = self._marks.get(table) or _Mark(turns[table], {it: span.stop for it, span in own.items()})
             ends = {it: end for it, end in mark.ends.items() if it in own and own[it].start < end}
             self._marks[table] = _Mark(mark.turn, ends)
-        if self._is_behind and trio.current_time() >= self._look_at:
-            self._look_at = trio.current_time() + self._backoff.next()
+        if self._is_behind and trio.current_time() >= self._poll_at:
+            self._poll_at = trio.current_time() + self._backoff.next()
             await hurry(self._parts, self._sink)
 
     async def _compare(self) -> None:
@@ -218,7 +218,7 @@ class _Turns:
         await self._parts.board.update_standings(self._sink, decide)
 
     async def _verify(
-        self, sources: Collection[str], copies: Mapping[str, Copy], turns: Mapping[str, int]
+        self, sources: Collection[str], copies: Mapping[str, SinkTable], turns: Mapping[str, int]
     ) -> tuple[dict[str, str], Mapping[str, Harm]]:
         """For each table that had its turn, why it was not compared, if so. And the harm of those that differ."""
         worker, budget = self._parts.worker, _Budget(self._parts.worker.settings.compare_rows_per_second)
@@ -306,7 +306,7 @@ class _Budget:
         await trio.sleep_until(self._paid_at)
 
 
-def _reason(table: str, copy: Copy, verdicts: Collection[Verdict]) -> str:
+def _reason(table: str, copy: SinkTable, verdicts: Collection[Verdict]) -> str:
     """The rows of a source's table whose copy was not found would seem extra."""
     originals = {(connector, name) for connector, table in copy.originals for name in without_prefix(table)}
     lost = (it for it in verdicts if it.copy is None and (it.sources[0].connector, it.sources[0].table) in originals)

@@ -24,7 +24,7 @@ _LONGEST_CAUSE: Final = 500
 _NO_SOURCE: Final = TableState("not compared", "no connector on this Connect cluster is known to write to its topic")
 
 
-class Copy(Struct, frozen=True):
+class SinkTable(Struct, frozen=True):
     """One table of a sink, as all its tasks together show it."""
 
     claim: Claim
@@ -57,9 +57,9 @@ class TableClaims:
     ) -> None:
         self._configs, self._statuses, self._kind, self._compares = configs, statuses, kind, compares
         self._as_of = -1, -1
-        self._copies: dict[str, dict[str, Copy]] = {}
+        self._copies: dict[str, dict[str, SinkTable]] = {}
 
-    def copies(self, sink: str) -> Mapping[str, Copy]:
+    def copies(self, sink: str) -> Mapping[str, SinkTable]:
         """Empty for a connector that keeps none."""
         if (as_of := (self._configs.next_offset, self._statuses.version)) != self._as_of:
             self._as_of, self._copies = as_of, {}
@@ -109,7 +109,7 @@ class TableClaims:
     def _summaries(self, name: str) -> list[TableSummary]:
         return [it.tables for it in self._statuses_of(name) if isinstance(it.tables, TableSummary)]
 
-    def _find_copies(self, sink: str) -> Iterator[tuple[str, Copy]]:
+    def _find_copies(self, sink: str) -> Iterator[tuple[str, SinkTable]]:
         said = defaultdict[str, list[tuple[Facts, TableState]]](list)
         for summary in self._summaries(sink):
             for table, facts in summary.facts.items():
@@ -122,7 +122,7 @@ class TableClaims:
             sources = tuple(it for it in every if it in named or topics & self._statuses.topics.get(it, set()))
             doubts = {it for facts, _ in own for it in facts.doubts}
             claim = self._claim(sink, sources, originals, doubts, [state for _, state in own])
-            yield table, Copy(claim, topics, sources, originals, any(facts.keeps_rows for facts, _ in own))
+            yield table, SinkTable(claim, topics, sources, originals, any(facts.keeps_rows for facts, _ in own))
 
     def _claim(
         self,

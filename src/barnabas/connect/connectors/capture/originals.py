@@ -91,11 +91,6 @@ class CapturedTables:
         twin.value = other(record.value, schema) | {"op": "u", "source": source}
         return twin
 
-    def hides_key(self, table: str) -> bool:
-        settings, definition = self._shared.settings, self._table(table)[0].definition
-        key = settings.key_of(table, [each.name for each in definition.columns], definition.key)
-        return any(settings.is_hidden(f"{table}.{it}") and not settings.is_reviewed(f"{table}.{it}") for it in key)
-
     def chunks(self, table: str) -> Iterator[list[SourceRecord]]:
         job, first = Job("", table), None
         while True:

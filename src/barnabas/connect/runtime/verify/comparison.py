@@ -19,7 +19,7 @@ from barnabas.connect.runtime.keys import KeySchemas
 from barnabas.connect.runtime.pipeline import Conversion, Pipeline, runs_of
 from barnabas.connect.runtime.plan import Plan
 from barnabas.connect.runtime.verify.differences import Differences
-from barnabas.connect.runtime.verify.harm import FEW_KEYS, Damage, Origin
+from barnabas.connect.runtime.verify.harm import FEW_KEYS, Mismatch, Origin
 
 _READERS: Final = {
     "PostgresSource": "postgres.originals:PostgresTables",
@@ -34,7 +34,7 @@ _READERS: Final = {
 _KINDS: Final = ("missing", "extra", "different")
 _ROWS_A_TURN: Final = 50_000
 """Tables share a turn until they have so many rows, because it takes a while to find each table's copy."""
-_MOST_PLACES: Final = 10_000
+_MAX_PLACES: Final = 10_000
 """Of rows that differ in one table. Most of them may turn out to be in flight."""
 _LATER_MS: Final = 400 * 86_400_000
 
@@ -101,12 +101,11 @@ class Comparison:
         self._open: Final[dict[str, tuple[Verdict, TargetTable]]] = {}
         """The target tables with rows that differ so far."""
         self._absent: Final[dict[str, Verdict]] = {}
-        self._secret: Final[set[str]] = set()
         self._places: Final[dict[str, dict[tuple[str, ...], tuple[Origin, str]]]] = {}
         self._sizes: Final[dict[Origin, int]] = {}
         self.put_off: Final[set[str]] = set()
         """The target tables that a turn has left to the next one."""
-        self.damages: Final[dict[str, Damage]] = {}
+        self.mismatches: Final[dict[str, Mismatch]] = {}
         """By target table. `verdicts` fills it."""
 
     def open(self, sources: Sequence[tuple[Plan, Offsets]]) -> None:
@@ -222,8 +221,6 @@ class Comparison:
     def _compare(self, target: str, verdict: Verdict) -> Iterator[Progress]:
         """The target table comes first, so that the source's last chunk is newer than all else that was read."""
         origins = [(self._sources[each.connector], each.table) for each in verdict.sources]
-        if any(source.tables.hides_key(table) for source, table in origins):
-            self._secret.add(target)
         try:
             target_table = self._stored_rows.target_table(target, self._samples[target])
         except DataError:
@@ -259,7 +256,7 @@ class Comparison:
     def _note_places(self, target: str, origin: Origin, chunk: list[SourceRecord], keys: list[list[str]]) -> None:
         """A transform may rename a key's fields. If it changes their values too, the row is not found."""
         places, wanted = self._places.setdefault(target, {}), {tuple(sorted(key)) for key in keys}
-        for record in chunk if target not in self._secret and len(places) < _MOST_PLACES else ():
+        for record in chunk if len(places) < _MAX_PLACES else ():
             key = tuple(sorted(map(str, (record.key or {}).values())))
             if key in wanted and (condition := self._sources[origin.connector].tables.condition(record)):
                 known = places.get(key)
@@ -317,15 +314,15 @@ class Comparison:
         for target, (verdict, table) in self._open.items():
             with self._about(verdict):
                 if not verdict.reason:
-                    self._judge(target, verdict, table, 0 if target in self._secret else most_keys)
-        self.damages.update(
-            {it.copy: self._damage(it.copy, it) for it in self._verdicts if it.copy and it.state == "different"}
+                    self._judge(target, verdict, table, most_keys)
+        self.mismatches.update(
+            {it.copy: self._mismatch(it.copy, it) for it in self._verdicts if it.copy and it.state == "different"}
         )
         return self._verdicts
 
-    def _damage(self, target: str, verdict: Verdict) -> Damage:
+    def _mismatch(self, target: str, verdict: Verdict) -> Mismatch:
         keys = {kind: [key for key, _ in self._differences.first(target, kind, FEW_KEYS)] for kind in _KINDS}
-        return Damage(
+        return Mismatch(
             dict(zip(_KINDS, (verdict.missing, verdict.extra, verdict.different), strict=True)),
             {kind: found for kind, found in keys.items() if found},
             self._places.get(target, {}),
@@ -343,7 +340,6 @@ class Comparison:
             raise Incomparable(f"several of its rows have the same key ({', '.join(table.key)})")
         if counts.total() > verdict.in_flight:
             verdict.state = "different"
-            verdict.reason = "its key is hidden, so no rows are named" if target in self._secret else ""
         elif verdict.in_flight >= verdict.rows:
             raise Incomparable("all of its rows are in flight; try again")
         verdict.keys = [

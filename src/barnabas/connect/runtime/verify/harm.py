@@ -23,7 +23,7 @@ class Origin(Struct, frozen=True):
     table: str
 
 
-class Damage(Struct, frozen=True):
+class Mismatch(Struct, frozen=True):
     """What a comparison knows of a table that differs."""
 
     counts: Mapping[str, int]
@@ -42,35 +42,35 @@ class Harm(Struct, frozen=True):
     """The filter of each snapshot that repairs it. Empty for all rows."""
 
 
-def harm_of(damage: Damage, *, keeps_rows: bool) -> Harm | None:
+def harm_of(mismatch: Mismatch, *, keeps_rows: bool) -> Harm | None:
     """None if only rows differ that the copy keeps on purpose."""
-    counts = {kind: count for kind, count in damage.counts.items() if count and not (keeps_rows and kind == "extra")}
+    counts = {kind: count for kind, count in mismatch.counts.items() if count and not (keeps_rows and kind == "extra")}
     if not counts:
         return None
-    if filters := _filters(damage, counts):
+    if filters := _filters(mismatch, counts):
         conditions = {origin: " OR ".join(each) for origin, each in filters.items()}
         rows = {origin: len(each) for origin, each in filters.items()}
     else:
-        conditions, rows = dict.fromkeys(damage.sizes, ""), dict(damage.sizes)
-    keys = [key for kind in counts for key in damage.keys.get(kind, [()])[:_SAMPLE]]
+        conditions, rows = dict.fromkeys(mismatch.sizes, ""), dict(mismatch.sizes)
+    keys = [key for kind in counts for key in mismatch.keys.get(kind, [()])[:_SAMPLE]]
     difference = Difference(
         ", ".join(f"{n:,} {'row is' if n == 1 else 'rows are'} {_WORDS[kind]}" for kind, n in counts.items()),
         tuple(zlib.crc32(repr(key).encode()) >> 8 for key in keys),
         " && ".join(shlex.join(("barnabas", "connector", "snapshot", it.connector, it.table)) for it in conditions),
-        is_allowed=all(damage.limits[it] is not None for it in rows),
-        is_too_large=any(count > (damage.limits[it] or 0) for it, count in rows.items()),
+        is_allowed=all(mismatch.limits[it] is not None for it in rows),
+        is_too_large=any(count > (mismatch.limits[it] or 0) for it, count in rows.items()),
     )
     return Harm(difference, conditions)
 
 
-def _filters(damage: Damage, counts: Mapping[str, int]) -> dict[Origin, list[str]]:
+def _filters(mismatch: Mismatch, counts: Mapping[str, int]) -> dict[Origin, list[str]]:
     """Empty if it takes whole snapshots. Only those tell a sink which rows are stale."""
-    keys = [tuple(sorted(key)) for kind in counts for key in damage.keys.get(kind, ())]
-    if "extra" in counts or sum(counts.values()) > FEW_KEYS or any(key not in damage.places for key in keys):
+    keys = [tuple(sorted(key)) for kind in counts for key in mismatch.keys.get(kind, ())]
+    if "extra" in counts or sum(counts.values()) > FEW_KEYS or any(key not in mismatch.places for key in keys):
         return {}
-    if sum(len(damage.places[key][1]) for key in keys) > _LONGEST_FILTER:
+    if sum(len(mismatch.places[key][1]) for key in keys) > _LONGEST_FILTER:
         return {}
     filters: dict[Origin, list[str]] = {}
-    for origin, condition in (damage.places[key] for key in dict.fromkeys(keys)):
+    for origin, condition in (mismatch.places[key] for key in dict.fromkeys(keys)):
         filters.setdefault(origin, []).append(condition)
     return filters

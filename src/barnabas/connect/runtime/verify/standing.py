@@ -20,7 +20,7 @@ IN_SYNC: Final = TableState("in sync")
 _NEW: Final = TableState("comparing", "it has not been compared yet")
 _FORMER_DOUBTS: Final = 16
 """So many are remembered that no task shows, because a task that restarts shows none for a while."""
-_MOST_REPAIRS: Final = 3
+_MAX_REPAIRS: Final = 3
 _FIRST_PAUSE: Final = 2000
 
 
@@ -119,7 +119,7 @@ class Standing(Struct, frozen=True, omit_defaults=True):
         return self._next(state, tried_at=now)
 
     def _has_returned(self, difference: Difference) -> bool:
-        return self.repaired >= _MOST_REPAIRS or not set(self.sample).isdisjoint(difference.sample)
+        return self.repaired >= _MAX_REPAIRS or not set(self.sample).isdisjoint(difference.sample)
 
     def reported(self, difference: Difference) -> Standing:
         """A user's own comparison has found it. The table's turn comes now, and that decides on a repair."""

@@ -21,7 +21,7 @@ from barnabas.connect.runtime.plan import Plan
 from barnabas.connect.runtime.services import Services
 from barnabas.connect.runtime.threads import Runner
 from barnabas.connect.runtime.verify.comparison import Comparison, Progress, Verdict, can_compare
-from barnabas.connect.runtime.verify.harm import Damage, Harm, harm_of
+from barnabas.connect.runtime.verify.harm import Harm, Mismatch, harm_of
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.owners import OwnerRights
 from barnabas.service.access.permissions import on_topic
@@ -49,13 +49,13 @@ class Verification:
         self._forbidden: set[str] = set()
         self.sources: Final = [plan.name for plan, _ in sources]
         self._is_turn: Final = is_turn
-        self._damages: Mapping[str, Damage] = {}
+        self._mismatches: Mapping[str, Mismatch] = {}
         self.put_off: Collection[str] = ()
         """The tables that `run` has left to the next turn."""
 
     def harms(self, keeping_rows: Collection[str]) -> dict[str, Harm]:
         """Of the tables that `run` has found different. Extra rows do no harm to those that are `keeping_rows`."""
-        found = {table: harm_of(it, keeps_rows=table in keeping_rows) for table, it in self._damages.items()}
+        found = {table: harm_of(it, keeps_rows=table in keeping_rows) for table, it in self._mismatches.items()}
         return {table: harm for table, harm in found.items() if harm}
 
     async def run(
@@ -67,7 +67,7 @@ class Verification:
             self._services.runner(f"verify-{self._sink.name}") as thread,
             self._services.cluster(self._sink.consumer, f"connector-verify-{self._sink.name}") as cluster,
         ):
-            self._damages, self.put_off = comparison.damages, comparison.put_off
+            self._mismatches, self.put_off = comparison.mismatches, comparison.put_off
             steps, ends = comparison.turn(tables) if self._is_turn else comparison.steps(tables), ExitStack()
             ends.callback(comparison.close)
             ends.callback(steps.close)
