@@ -46,7 +46,7 @@ _WITH_EXPONENT: Final = r"-?\d(\.\d+)?[eE][+-]\d{1,3}"
 _MONTH: Final = "(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*"
 _NUMBER_OR_TIME: Final = rf"(?i)[-+$€£(]{{0,2}} ?({_MONTH} |[.,])?\d([\d.,'/: -]|{_MONTH})*([%$€£)]|[ap]m|eur|usd|gbp)?"
 _NO_VALUE: Final = r"(?i)n/?a|null|none|nan|\\n|-"
-_MOST_PLACES: Final = 9
+_MAX_PLACES: Final = 9
 _DIGITS_OF_FLOATS: Final = 17
 """With more places than money has, these are a program's floats. As decimals, their products would overflow."""
 
@@ -144,7 +144,7 @@ class _Column:
         )
         if (scale and may_be_thousands) or may_be_versions:  # 1.200, or both 1.1 and 1.10
             return None
-        if scale > _MOST_PLACES and digits <= _DIGITS_OF_FLOATS:
+        if scale > _MAX_PLACES and digits <= _DIGITS_OF_FLOATS:
             return "DOUBLE"
         return f"DECIMAL({MAX_DIGITS}, {scale})" if whole + scale <= MAX_DIGITS else None
 
