@@ -37,6 +37,7 @@ TESTS_OF: Final = {
     "backup/saving": "cluster/backup interop/test_backup_saving.py",
     "bridge": "cluster/bridge interop/bridge cluster/services",
     "cli": "cluster/cli unit/cli interop/test_command_line.py interop/test_kafka_programs.py",
+    "cli/copy": "interop/connect/test_copy_command.py",
     "cli/dev": "cluster/dev",
     "cli/secure": "cluster/security cluster/deploy",
     "backoff.py": "cluster/failures",

@@ -53,6 +53,7 @@ SECTIONS: Final[Mapping[str, Mapping[str, str]]] = {
         "streams": "Run, describe and reset streams applications.",
         "query": "Answer a question about topics in standard SQL.",
         "sql": "Transform topics continuously with streaming SQL.",
+        "copy": "Keep a copy of a database in a warehouse or a lake.",
         "connector": "Connectors, which move data in and out.",
     },
     "Operation": {
@@ -105,6 +106,7 @@ NOUNS: Final[Mapping[str, str]] = {
     "schema": "barnabas.cli.schema.command",
     "connect": "barnabas.cli.connect.worker",
     "connector": "barnabas.cli.connect.connector",
+    "copy": "barnabas.cli.copy.command",
     "streams": "barnabas.cli.streams.command",
     "query": "barnabas.cli.query.command",
     "sql": "barnabas.cli.sql.command",

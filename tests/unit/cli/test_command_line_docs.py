@@ -25,7 +25,7 @@ ON_COMMANDS += ["operate/move-from-kafka", "operate/topics-in-git", "connect/mir
 ON_COMMANDS += ["connect/index", "connect/workers", "streams/running", "streams/state", "kubernetes/index"]
 ON_COMMANDS += ["operate/repairs", "operate/users", "connect/verify", "applications/http", "operate/delayed-records"]
 ON_COMMANDS += [f"operate/{name}" for name in ("retention", "monitoring", "backup", "log-directories", "upgrade-notes")]
-ON_COMMANDS += ["operate/notifications"]
+ON_COMMANDS += ["operate/notifications", "connect/copy"]
 ON_COMMANDS += ["operate/standby"]
 ON_COMMANDS += [f"sql/{path.stem}" for path in sorted((DOCS / "sql").glob("*.md"))]
 PAGE = "\n".join((DOCS / f"{name}.md").read_text(encoding="utf-8") for name in ON_COMMANDS)

@@ -125,6 +125,13 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "connector snapshot": ["barnabas connector snapshot shop public.orders"],
     "connector verify": ["barnabas connector verify warehouse --repair"],
     "connector delete": ["barnabas connector delete orders"],
+    "copy create": [
+        "barnabas copy create warehouse postgresql://db/shop clickhouse://olap/shop",
+        "barnabas copy create lake mysql://anna@db/shop iceberg:///data/lake --tables orders,customers",
+    ],
+    "copy status": ["barnabas copy status warehouse"],
+    "copy list": ["barnabas copy list"],
+    "copy delete": ["barnabas copy delete warehouse"],
     "apply": ["barnabas apply shop.yaml --dry-run"],
     "export": ["barnabas export --scope 'shop.*' > shop.yaml"],
     "balance": ["barnabas balance --throttle 20MB"],

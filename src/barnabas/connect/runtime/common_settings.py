@@ -45,6 +45,12 @@ class CommonSettings(Settings):
         importance="low",
         group=_COMMON,
     )
+    validate_copy: bool = setting(
+        "Whether validation names all that a database lacks for a copy, as for `barnabas copy create`.",
+        default=False,
+        importance="low",
+        group=_COMMON,
+    )
     transforms: list[str] = setting(
         "Names for the transforms, in the order in which they apply.", default=[], importance="low", group="Transforms"
     )

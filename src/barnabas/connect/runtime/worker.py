@@ -161,9 +161,12 @@ class Worker:
         problems = list(reading.problems)
         if SHARE in config:
             problems.append(SettingError(SHARE, "only the worker sets it"))
-        if reading.plan is not None and reading.plan.connector.plugin.validate is not Connector.validate:
+        if (plan := reading.plan) is not None:
             try:
-                await self._ask(reading.plan, "validate")
+                if plan.common.validate_copy and hasattr(plan.connector.plugin, "lacks_for_copy"):
+                    problems += [SettingError("validate.copy", it) for it in await self._ask(plan, "lacks_for_copy")]
+                elif plan.connector.plugin.validate is not Connector.validate:
+                    await self._ask(plan, "validate")
             except SettingError as error:
                 problems.append(error)
             except Exception as error:  # noqa: BLE001 - the response shows it

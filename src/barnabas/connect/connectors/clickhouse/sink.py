@@ -21,6 +21,7 @@ from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.clickhouse.batches import Progress, Row
 from barnabas.connect.connectors.clickhouse.delivery import Delivery
 from barnabas.connect.connectors.clickhouse.mirror import Mirror, register
+from barnabas.connect.connectors.clickhouse.readiness import lacks_for_copy
 from barnabas.connect.connectors.clickhouse.server import Server, ServerError
 from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
 from barnabas.connect.connectors.clickhouse.state import ServerStore, StateTable
@@ -58,6 +59,9 @@ class ClickHouseSink(TargetTableSink, Sink[ClickHouseSettings]):
             raise SettingError("username" if is_login else "hostname", str(error)) from None
         finally:
             await server.close()
+
+    async def lacks_for_copy(self) -> list[str]:
+        return await lacks_for_copy(self.settings)
 
     async def start(self) -> None:
         settings, name = self.settings, self.context.connector

@@ -32,6 +32,7 @@ from barnabas.connect.connectors.iceberg.mirror.target import Mirror, id_columns
 from barnabas.connect.connectors.iceberg.offsets import Position, key_of, keys_in
 from barnabas.connect.connectors.iceberg.partitions import partition_spec
 from barnabas.connect.connectors.iceberg.patches import patch_pyiceberg
+from barnabas.connect.connectors.iceberg.readiness import lacks_for_copy
 from barnabas.connect.connectors.iceberg.retyping import retype
 from barnabas.connect.connectors.iceberg.settings import TABLE_NAME, IcebergSettings
 from barnabas.connect.connectors.iceberg.target import Target
@@ -104,6 +105,9 @@ class IcebergSink(TargetTableSink, Sink[IcebergSettings]):
         if not any(path.resolve().is_relative_to(named.resolve()) for _, named in self.settings.paths()):
             raise ConnectError(f"{path} is outside iceberg.catalog.warehouse")
         return path
+
+    def lacks_for_copy(self) -> list[str]:
+        return lacks_for_copy(self.settings)
 
     def start(self) -> None:
         patch_pyiceberg()

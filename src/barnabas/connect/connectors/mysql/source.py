@@ -23,6 +23,7 @@ from barnabas.connect.connectors.mysql.dialect import MariadbDialect, MysqlDiale
 from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
 from barnabas.connect.connectors.mysql.errors import DISCONNECTED, Gap, Unreadable
 from barnabas.connect.connectors.mysql.position import Position, Progress
+from barnabas.connect.connectors.mysql.readiness import lacks_for_copy
 from barnabas.connect.connectors.mysql.schema_watcher import SchemaWatcher
 from barnabas.connect.connectors.mysql.server import Server
 from barnabas.connect.connectors.mysql.settings import MysqlSettings
@@ -67,6 +68,9 @@ class MysqlSource(CaptureSource[MysqlSettings]):
             reason = f"cannot connect: {error.args[-1]}"
         if reason:
             raise SettingError("database.hostname", reason)
+
+    def lacks_for_copy(self) -> list[str]:
+        return lacks_for_copy(self.settings)
 
     def start(self, offsets: Offsets) -> None:
         if (offset := self._recall(offsets)) is not None:

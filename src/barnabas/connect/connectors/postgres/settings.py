@@ -43,6 +43,11 @@ class PostgresSettings(CaptureSettings):
     plugin_name: Literal["pgoutput"] = setting("The server's output plugin.", default="pgoutput", group=_SLOT)
     slot_name: str = setting("The replication slot. Each connector needs its own.", default="debezium", group=_SLOT)
     slot_drop_on_stop: bool = setting("Whether to drop the slot when the task stops.", default=False, group=_SLOT)
+    slot_drop_on_reset: bool = setting(
+        "Whether a reset of the offsets drops the slot, and the publication if that has the slot's name.",
+        default=False,
+        group=_SLOT,
+    )
     slot_failover: bool = setting(
         "Whether standbys keep a copy of a new slot. It needs PostgreSQL 17.", default=False, group=_SLOT
     )

@@ -20,8 +20,10 @@ from barnabas.connect.connectors.postgres.chunks import Chunks
 from barnabas.connect.connectors.postgres.connection import Connection, is_passing
 from barnabas.connect.connectors.postgres.coverage import Coverage
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
+from barnabas.connect.connectors.postgres.leftovers import drop_leftovers
 from barnabas.connect.connectors.postgres.position import Position, Progress
 from barnabas.connect.connectors.postgres.publication import has_publication, publish
+from barnabas.connect.connectors.postgres.readiness import lacks_for_copy
 from barnabas.connect.connectors.postgres.renames import Renames
 from barnabas.connect.connectors.postgres.schema_watcher import SchemaWatcher
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
@@ -80,6 +82,15 @@ class PostgresSource(CaptureSource[PostgresSettings]):
             raise SettingError("database.hostname", f"cannot connect: {error}") from None
         if self._streams and level != "logical":
             raise SettingError("database.hostname", f"the server needs wal_level=logical, and has {level}")
+
+    def lacks_for_copy(self) -> list[str]:
+        return lacks_for_copy(self.settings)
+
+    def check_offsets(self, offsets: Offsets) -> None:
+        super().check_offsets(offsets)
+        is_reset = all(offset is None for _, offset in offsets)
+        if self.settings.slot_drop_on_reset and is_reset:
+            drop_leftovers(self.settings)
 
     def start(self, offsets: Offsets) -> None:
         if (offset := self._recall(offsets)) is None:

@@ -21,6 +21,7 @@ from barnabas.connect.connectors.sql.changes import Change, Changes, TableName
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
 from barnabas.connect.connectors.sql.layout import quoted, unique_in_mariadb
 from barnabas.connect.connectors.sql.positions import Positions
+from barnabas.connect.connectors.sql.readiness import lacks_for_copy
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Statements, Warnings
 from barnabas.connect.connectors.sql.table_state_store import TableStateStore
@@ -81,6 +82,9 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
         database = Database(self.settings, writes=False)
         if database.dialect != "sqlite":  # its file may not exist yet
             database.try_out()
+
+    def lacks_for_copy(self) -> list[str]:
+        return lacks_for_copy(self.settings)
 
     def start(self) -> None:
         self._database = Database(self.settings, writes=True)

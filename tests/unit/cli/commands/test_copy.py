@@ -1,0 +1,70 @@
+"""The connectors that `barnabas copy create` would make, and the arguments that it refuses."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from barnabas.connect.connectors.capture.settings import matches
+from tests.support.cli.command_harness import Run
+
+SOURCE, TARGET = "postgresql://anna@db/shop", "clickhouse://olap/shop"
+
+
+def planned(run: Run, *words: str) -> list[dict[str, str]]:
+    result = run("copy", "create", "shop", *words, "--dry-run")
+    assert (result.code, result.err) == (0, "")
+    return [each["config"] for each in json.loads(result.out)]
+
+
+def test_a_dry_run_shows_no_password(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("BARNABAS_SOURCE_PASSWORD", "sesame")
+    lake = ["iceberg+https://id@lake/api?warehouse=w", "--target-set", "iceberg.catalog.s3.secret-access-key=sesame"]
+    source, sink = planned(run, SOURCE, *lake)
+    assert "sesame" not in str([source, sink])
+    assert (sink["iceberg.catalog.uri"], sink["iceberg.catalog.warehouse"]) == ("https://lake/api", "w")
+
+
+def test_no_two_copies_share_a_slot_or_a_topic(run: Run) -> None:
+    first, second = (planned(run, SOURCE, TARGET)[0] for _ in range(2))
+    own = {"slot.name", "publication.name", "transforms.mark.replacement"}
+    assert {it for it in first if first[it] != second[it]} == own
+
+
+def test_tls_is_the_connectors_own_choice_unless_the_url_has_one(run: Run) -> None:
+    assert [name for config in planned(run, SOURCE, TARGET) for name in config if "ssl" in name] == []
+    source, sink = planned(run, "mysql://db/shop?sslmode=preferred", "postgresql://[::1]/a b?sslrootcert=/ca.pem")
+    assert source["database.ssl.mode"] == "preferred"
+    assert sink["connection.url"] == "jdbc:postgresql://[::1]/a%20b?sslrootcert=/ca.pem"
+
+
+@pytest.mark.parametrize("name", ["a.b", "sales.a+b", "sales.a b", "sales.\\Ex|.*", "sales.订单"])
+def test_a_tables_name_is_no_pattern(run: Run, name: str) -> None:
+    patterns = planned(run, SOURCE, TARGET, "--tables", name)[0]["table.include.list"].split(",")
+    others = (name.upper(), name.replace(".", "x"), f"{name}s", "sales.aab")
+    assert [each for each in (name, *others) if matches(patterns, each)] == [name]
+
+
+@pytest.mark.parametrize(
+    ("words", "why"),
+    [
+        (f"shop postgresql://anna:sesame@db/shop {TARGET}", "put the password in BARNABAS_SOURCE_PASSWORD"),
+        (f"shop {SOURCE} {TARGET}?password=sesame", "put the password in BARNABAS_TARGET_PASSWORD"),
+        (f"shop postgresql://anna:12/sesame@db/shop {TARGET}", "the source is a URL such as"),
+        (f"shop postgresql://anna:sesame/@db/shop {TARGET}", "the source is a URL such as"),
+        (f"shop {TARGET} {SOURCE}", "the source is a URL such as"),
+        (f"shop postgresql://db {TARGET}", "needs a host and a database"),
+        (f"shop {SOURCE} iceberg://lake", "give the whole path"),
+        (f"shop {SOURCE}?ssl=true {TARGET}", "takes only sslmode"),
+        (f"shop {SOURCE} postgres://db:5432/shop", "the target is the source itself"),
+        (f"Shop {SOURCE} {TARGET}", "small letters"),
+        (f"shop {SOURCE} {TARGET} --tables a --exclude b", "not both"),
+        (f"shop {SOURCE} {TARGET} --tables=", "an empty name"),
+        (f"shop {SOURCE} {TARGET} --source-set slot.name=others", "cannot change slot.name"),
+        (f"shop {SOURCE} {TARGET}", "set BARNABAS_SOURCE_PASSWORD"),
+    ],
+)
+def test_wrong_arguments_are_refused_before_it_connects(run: Run, words: str, why: str) -> None:
+    result = run("copy", "create", *words.split())
+    assert (result.code, why in result.err, "sesame" in result.err) == (2, True, False), result.err
