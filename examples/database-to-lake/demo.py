@@ -4,6 +4,7 @@ import argparse
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -25,6 +26,11 @@ from sqlalchemy.exc import SQLAlchemyError
 
 HERE = Path(__file__).resolve().parent
 BARNABAS = (sys.executable, "-m", "barnabas.cli")
+FOR_WATCHING = (
+    "iceberg.control.commit.interval-ms=2000",
+    "iceberg.tables.auto-create-props.history.expire.max-snapshot-age-ms=300000",
+    "consumer.override.session.timeout.ms=10000",
+)
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
@@ -69,11 +75,11 @@ def cluster(folder: Path, options: argparse.Namespace) -> Iterator[dict[str, str
             process.wait()
 
 
-def apply(file: Path, folder: Path, variables: dict[str, str]) -> None:
+def run(arguments: list[str], folder: Path, variables: dict[str, str]) -> None:
     """The command finds the cluster in a subfolder of its working directory."""
-    command = [*BARNABAS, "apply", str(file), "--yes", "--timeout=120"]
+    command = [*BARNABAS, *arguments]
     if subprocess.run(command, cwd=folder, env=environment(folder) | variables, stdout=subprocess.DEVNULL).returncode:
-        raise ChildProcessError(f"barnabas apply {file.name} has failed")
+        raise ChildProcessError(f"barnabas {arguments[0]} has failed")
 
 
 def brief(text: str) -> str:
@@ -132,11 +138,18 @@ def main(stack: ExitStack) -> None:
     if not options.url:
         print(f"The shop is at {url}")
     elif isinstance(database, Database) and database.kind == "postgresql":
-        print(f"The database gets a slot and a publication, {database.slot}. Ctrl-C drops them.")
+        print(f"The database gets a slot and a publication, {database.slot}*. Ctrl-C drops them.")
         stack.callback(database.drop_slot)
     print(f"Starting to mirror {', '.join(tables)} ...", flush=True)
     addresses = stack.enter_context(cluster(folder, options))
-    apply(HERE / f"{database.kind}.yaml", folder, database.variables(options.tables) | {"LAKE": str(lake)})
+    if isinstance(database, Database):
+        arguments = database.arguments(lake, None if options.tables == ".*" else tables)
+        print(shlex.join(["barnabas", "copy", "create", *arguments]), flush=True)
+        arguments += ["--no-wait", *(f"--target-set={each}" for each in FOR_WATCHING)]
+        run(["copy", "create", *arguments], folder, {"BARNABAS_SOURCE_PASSWORD": database.password})
+    else:
+        variables = database.variables(options.tables) | {"LAKE": str(lake)}
+        run(["apply", str(HERE / "mongodb.yaml"), "--yes", "--timeout=120"], folder, variables)
     print(f"console: {addresses['console.url']}\ncluster: {addresses['dir']}")
     print(f"catalog: {catalog.properties['uri']}", flush=True)
     worker = stack.enter_context(httpx2.Client(base_url=addresses["connect.url"], trust_env=False))
