@@ -22,7 +22,7 @@ from tests.support.connect.workers import Rest
 
 
 class Servers:
-    def __init__(self, stack, folder, command):
+    def __init__(self, stack, folder, command, compares):
         self._stack, self._command, self.folder = stack, command, folder
         self.names = (f"run{number}" for number in itertools.count(1))
         port = stack.enter_context(claimed(1, 1, services=["schema-registry"]))
@@ -49,6 +49,8 @@ class Servers:
             "barnabas.connect.restart.enable": "false",
             "barnabas.connect.compare.enable": "false",  # a repair would hide a fault
         }
+        if compares:
+            settings |= {"barnabas.connect.compare.enable": "true", "barnabas.connect.compare.interval.ms": 3000}
         (folder / "worker.properties").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
         self._worker = stack.enter_context(contextlib.ExitStack())
         self.replace_worker()
@@ -106,8 +108,8 @@ def _end(process, output, signal):
 
 
 @contextlib.contextmanager
-def running_servers(command=COMMAND, folder=None):
+def running_servers(command=COMMAND, folder=None, *, compares=False):
     with contextlib.ExitStack() as stack:
         folder = Path(folder or stack.enter_context(tempfile.TemporaryDirectory(prefix="copies-"))).resolve()
         folder.mkdir(parents=True, exist_ok=True)
-        yield Servers(stack, folder, command)
+        yield Servers(stack, folder, command, compares)

@@ -16,19 +16,24 @@ def main():
     parser.add_argument("--seeds", type=int, default=1, help="how many")
     parser.add_argument("--migrations", type=int, default=5, help="for each seed")
     parser.add_argument("--source", choices=SOURCES, help="in place of what the seed draws")
+    parser.add_argument(
+        "--mishaps", action="store_true", help="also spoil copies and topics, and let the worker compare"
+    )
     parser.add_argument("--keep", help="a new folder in which logs and files stay")
     parser.add_argument("--patience", type=float, default=waiting.SECONDS, help="seconds until a copy is stuck")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     sys.stdout.reconfigure(line_buffering=True)
     waiting.SECONDS, failed = options.patience, []
-    with running_servers(folder=options.keep) as servers:
+    with running_servers(folder=options.keep, compares=options.mishaps) as servers:
         servers.allow_any_schema()
         for seed in range(options.first, options.first + options.seeds):
             life = Life(seed, options.source)
             try:
-                check(servers, life, options.migrations)
-                print(f"{life}: equal after {', '.join(life.migrations)}")
+                mishaps, alarms = check(servers, life, options.migrations, with_mishaps=options.mishaps)
+                print(f"{life}: {'right' if mishaps else 'equal'} after {', '.join(life.migrations + mishaps)}")
+                for kind, reason in alarms:
+                    print(f"  {kind} has shown: {reason}")
             except AssertionError as error:
                 print("WRONG", error)
                 failed.append(seed)

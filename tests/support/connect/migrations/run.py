@@ -1,13 +1,18 @@
-"""Plays a table's life on real servers. Both copies must become equal with no command."""
+"""Plays a table's life on real servers. Both copies must become equal with no command.
+
+With mishaps, each copy must become equal and be in sync, or show that it is not.
+"""
 
 import contextlib
 from decimal import Decimal
 
 from pyiceberg.catalog.sql import SqlCatalog
 
+from barnabas.connect.api.tables import ALARMS
 from tests.support.connect.copies.readers import sqlite_rows
 from tests.support.connect.debezium import events as postgres
 from tests.support.connect.migrations.drawn import COMPARE, KILL
+from tests.support.connect.migrations.mishaps import FOREIGN, Mishaps
 from tests.support.connect.mysql import events as mysql
 from tests.support.waiting import eventually
 
@@ -15,8 +20,9 @@ _CLASSES = {"json": "JsonConverter", "plain": "JsonConverter", "avro": "AvroConv
 _ROUTER = "org.apache.kafka.connect.transforms.RegexRouter"
 
 
-def check(servers, life, migrations):
-    name = next(servers.names)
+def check(servers, life, migrations, *, with_mishaps=False):
+    """Mishaps need a worker that compares. Returns those that happened, and the alarms that they have raised."""
+    name, alarms = next(servers.names), {}
     with servers.databases("UTC") as copies, servers.source(life.source) as source:
         folder = servers.folder / name
         folder.mkdir()
@@ -26,16 +32,29 @@ def check(servers, life, migrations):
             for connector, config in configs.items():
                 servers.rest.configure(connector, config)
 
+        def tasks_of(connector):
+            return servers.rest.ok("GET", f"/connectors/{connector}/status")["tasks"]
+
+        def troubles_of(task):
+            return [it for it in task.get("tables", ()) if it["table"].split(".")[-1] == life.table]
+
         def differences():
-            columns = ["id", "k", *life.columns]
+            columns, excused = ["id", "k", *life.columns], set()
             wanted = {_plain(row) for row in source.sql(f"SELECT {', '.join(columns)} FROM {life.table}")}
             for kind, rows in _copies(life, copies, folder).items():
+                sink = f"{name}-{'lake' if kind == 'iceberg' else 'database'}"
                 found = [_plain(row.get(each) for each in columns) for row in rows]
-                if len(found) != len(wanted) or set(found) != wanted:
+                if len(found) == len(wanted) and set(found) == wanted:
+                    continue
+                shown = [it for task in tasks_of(sink) for it in troubles_of(task) if it["state"] in ALARMS]
+                if mishaps.drawn and shown:
+                    excused.add(sink)
+                    alarms[kind, shown[0]["reason"]] = None
+                else:
                     yield f"{kind} lacks {list(wanted - set(found))[:2]}, and has {list(set(found) - wanted)[:2]}"
-            for connector in configs:
-                for task in servers.rest.ok("GET", f"/connectors/{connector}/status")["tasks"]:
-                    troubles = [it for it in task.get("tables", ()) if it["table"].split(".")[-1] == life.table]
+            for connector in configs.keys() - excused:
+                for task in tasks_of(connector):
+                    troubles = troubles_of(task)
                     if task["state"] != "RUNNING" or troubles:
                         yield f"{connector} is {task['state']}: {task.get('trace', '')[-600:]} {troubles}"
 
@@ -43,22 +62,33 @@ def check(servers, life, migrations):
             try:
                 eventually(lambda: not any(differences()), "the copies are equal", pause=0.5)
             except AssertionError:
-                raise AssertionError(f"{life}, after {life.migrations}: {list(differences())}") from None
+                raise AssertionError(f"{life}, after {life.migrations} {mishaps.drawn}: {[*differences()]}") from None
 
+        def compare_and(mishap):
+            compare()
+            if with_mishaps and all(_copies(life, copies, folder).values()):
+                mishap()
+
+        mishaps = Mishaps(servers, life, name, copies, folder)
         with contextlib.ExitStack() as stack:
             stack.callback(lambda: [servers.rest.delete(f"/connectors/{each}") for each in configs])
             for statement in life.opening():
                 source.sql(statement)
             start()
-            compare()
+            compare_and(mishaps.strike)
             for step in life.steps(migrations):
                 if step == KILL:
                     servers.replace_worker()
                     start()
                 elif step == COMPARE:
-                    compare()
+                    compare_and(mishaps.strike)
                 else:
                     source.sql(step)
+            compare_and(mishaps.add_foreign_row)
+            compare()
+            ids = [row["id"] for row in _copies(life, copies, folder)[life.database]]
+            assert (FOREIGN in ids) == ("foreign_row" in mishaps.drawn), f"{life}: another program's row is deleted"
+    return mishaps.drawn, list(alarms)
 
 
 def _plain(row):
