@@ -36,7 +36,8 @@ def check(servers, life, migrations, *, with_mishaps=False):
             return servers.rest.ok("GET", f"/connectors/{connector}/status")["tasks"]
 
         def troubles_of(task):
-            return [it for it in task.get("tables", ()) if it["table"].split(".")[-1] == life.table]
+            own = (it for it in task.get("tables", ()) if it["table"].split(".")[-1] == life.table)
+            return [it for it in own if with_mishaps or it["state"] != "not compared"]  # only mishaps need that
 
         def differences():
             columns, excused = ["id", "k", *life.columns], set()
