@@ -164,6 +164,35 @@ def test_it_copies_mariadb_after_the_remedies(copy, mariadb):
     assert "slot" not in copy("delete", "maria")
 
 
+def test_it_says_what_is_wrong_with_a_target(copy, rest, postgres, folder):
+    def lacks(target, password=""):
+        return copy("create", "shop", url(postgres), target, code=1, target_password=password)
+
+    postgres.sql("CREATE TABLE orders (id int PRIMARY KEY)")
+    assert "password authentication failed" in lacks(f"{url(postgres)}x", "wrong-one")
+    assert f"needs the folder {folder}/absent" in lacks(f"iceberg://{folder}/absent")
+    assert f"needs the folder {folder}/absent" in lacks(f"sqlite://{folder}/absent/copy.db")
+    assert "  target: the catalog refuses" in lacks(f"iceberg+{rest.url}/no-catalog")
+    with clickhouse.running("chdb") as port:
+        assert "CREATE DATABASE `absent`" in lacks(f"clickhouse://127.0.0.1:{port}/absent", clickhouse.PASSWORD)
+    assert (rest.ok("GET", "/connectors"), postgres.sql(MADE)) == ([], [])
+
+
+def test_a_partitioned_table_is_one_table_and_names_that_clash_are_refused(copy, postgres, folder):
+    postgres.sql(
+        """CREATE TABLE orders (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE "Orders" (id int PRIMARY KEY);
+        CREATE TABLE orders_1 PARTITION OF orders FOR VALUES FROM (0) TO (9)"""
+    )
+    create = ["create", "parts", url(postgres), f"sqlite://{folder}/parts.db"]
+    assert "public.Orders and public.orders can get the same name" in copy(*create, code=1)
+    assert "parts: empty" in copy(*create, "--exclude", "Orders")
+    postgres.sql("INSERT INTO orders VALUES (1)")
+    eventually(lambda: json.loads(copy("list", "--json"))[0]["state"] == "in sync", "it is compared", pause=0.5)
+    assert list(json.loads(copy("status", "parts", "--json"))["last_equal"]) == ["orders"]
+    assert "pg_drop_replication_slot" in copy("delete", "parts", "--keep-slot")
+    assert len(postgres.sql(MADE)) == 2
+
+
 def test_it_leaves_the_connectors_of_others_alone(copy, rest, folder):
     rest.configure("lines-sink", {"connector.class": "FileStreamSink", "file": str(folder / "out"), "topics": "t"})
     assert "there is no copy lines" in copy("delete", "lines", code=1)

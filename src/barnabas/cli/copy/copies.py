@@ -66,7 +66,7 @@ async def create(client: ConnectClient, copy: Copy) -> bool:
                 f"the copy {copy.name} exists with another {', '.join(others)}. "
                 f"Delete it first, or change it with `barnabas connector alter {config['name']}`"
             )
-    missing = [side for side in SIDES if side not in found.parts]
+    missing: list[Side] = [side for side in SIDES if side not in found.parts]
     lacks = [f"  {side}: {lack}" for side in missing for lack in await _lacks(client, copy, configs[side])]
     if lacks:
         raise CommandError("\n".join(["nothing was created. Mend this, and repeat the command:", *lacks]))

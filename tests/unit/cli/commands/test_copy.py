@@ -6,6 +6,7 @@ import json
 
 import pytest
 
+from barnabas.cli.copy.progress import Progress
 from barnabas.connect.connectors.capture.settings import matches
 from tests.support.cli.command_harness import Run
 
@@ -68,3 +69,12 @@ def test_a_tables_name_is_no_pattern(run: Run, name: str) -> None:
 def test_wrong_arguments_are_refused_before_it_connects(run: Run, words: str, why: str) -> None:
     result = run("copy", "create", *words.split())
     assert (result.code, why in result.err, "sesame" in result.err) == (2, True, False), result.err
+
+
+def test_at_a_terminal_it_asks_for_each_password_unseen(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    asked: list[tuple[str, object]] = []
+    monkeypatch.setattr("barnabas.cli.arguments.confirmation.at_terminal", lambda: True)
+    monkeypatch.setattr("typer.prompt", lambda question, **how: asked.append((question, how["hide_input"])))
+    monkeypatch.setattr("barnabas.cli.copy.command.with_worker", lambda *_: Progress("shop", "empty", {}, [], {}, []))
+    assert run("copy", "create", "shop", SOURCE, TARGET).code == 0
+    assert asked == [("Password for the source at db", True), ("Password for the target at olap", True)]
