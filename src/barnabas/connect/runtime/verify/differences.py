@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import json
 import sqlite3
+from array import array
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
-from hashlib import blake2b
 from typing import Final
 
 from barnabas.connect.api.comparison import Cells, TargetTable
@@ -17,9 +17,12 @@ from barnabas.connect.api.comparison import Cells, TargetTable
 _SIZE: Final = 8
 _TABLES: Final = """
     PRAGMA cache_size = -8000;
-    CREATE TABLE stored (key TEXT PRIMARY KEY, sums BLOB, is_matched INTEGER DEFAULT 0) WITHOUT ROWID;
+    CREATE TABLE stored (key TEXT PRIMARY KEY, sums BLOB, is_repeated INTEGER DEFAULT 0) WITHOUT ROWID;
     CREATE TABLE found (target TEXT, key TEXT, kind TEXT, columns TEXT, UNIQUE (target, key) ON CONFLICT REPLACE);
 """
+_STORE: Final = "INSERT INTO stored (key, sums) VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET is_repeated = 1"
+_TAKE: Final = "INSERT INTO stored (key) VALUES (?) ON CONFLICT (key) DO UPDATE SET sums = NULL"
+_KEYS_A_QUERY: Final = 500
 
 
 class Differences:
@@ -39,29 +42,44 @@ class Differences:
         self._starts = {name: at * _SIZE for at, name in enumerate(table.columns)}
 
     def store(self, rows: Iterable[Cells]) -> None:
-        for row in rows:
-            key, sums = _key(self._table, row), b"".join(_sum(row[name]) for name in self._starts)
-            if not self._run("INSERT OR IGNORE INTO stored (key, sums) VALUES (?, ?)", [key, sums]).rowcount:
-                self._record(key, "extra")
+        pairs = ((_key(self._table, row), _sums(map(row.__getitem__, self._starts))) for row in rows)
+        self._database.executemany(_STORE, pairs)
 
     def match(self, rows: Iterable[Cells], skipped: Collection[str]) -> list[list[str]]:
         """Returns the keys of those that differ."""
-        keys = []
-        for row in rows:
-            key = _key(self._table, row)
-            found = self._run("SELECT sums, is_matched FROM stored WHERE key = ?", [key]).fetchone()
-            self._run("REPLACE INTO stored VALUES (?, NULL, 1)", [key])
-            if found is None or found[1]:
-                self._record(key, "missing" if found is None else "ambiguous")
-            elif columns := [it for it in row if it not in skipped and _sum(row[it]) != self._sum_in(found[0], it)]:
+        keys, keyed = [], [(_key(self._table, row), row) for row in rows]
+        stored = self._take([key for key, _ in keyed])
+        for key, row in keyed:
+            if key not in stored:
+                self._record(key, "missing")
+            elif (sums := stored[key]) is None:
+                self._record(key, "ambiguous")
+            elif columns := self._differing(row, sums, skipped):
                 self._record(key, "different", columns)
             else:
+                stored[key] = None
                 continue
+            stored[key] = None
             keys.append(json.loads(key))
         return keys
 
+    def _take(self, keys: Sequence[str]) -> dict[str, bytes | None]:
+        """The checksums of those that are known. A key that was taken before has None."""
+        stored: dict[str, bytes | None] = {}
+        for at in range(0, len(keys), _KEYS_A_QUERY):
+            some = keys[at : at + _KEYS_A_QUERY]
+            stored.update(self._run(f"SELECT key, sums FROM stored WHERE key IN ({','.join('?' * len(some))})", some))
+        self._database.executemany(_TAKE, zip(keys))
+        return stored
+
+    def _differing(self, row: Cells, sums: bytes, skipped: Collection[str]) -> list[str]:
+        if row.keys() <= self._starts.keys() and _sums(map(row.get, self._starts)) == sums:
+            return []
+        return [it for it in row if it not in skipped and _sums([row[it]]) != self._sum_in(sums, it)]
+
     def end(self) -> None:
-        self._run("INSERT INTO found SELECT ?, key, 'extra', '[]' FROM stored WHERE NOT is_matched", [self._target])
+        extra = "SELECT ?, key, 'extra', '[]' FROM stored WHERE sums IS NOT NULL OR is_repeated"
+        self._run(f"INSERT OR IGNORE INTO found {extra}", [self._target])
 
     def excuse(self, target: str, table: TargetTable, rows: Iterable[Cells]) -> None:
         """These rows are on their way to the target table."""
@@ -80,12 +98,13 @@ class Differences:
         self._run("INSERT INTO found VALUES (?, ?, ?, ?)", [self._target, key, kind, json.dumps(columns)])
 
     def _sum_in(self, sums: bytes, column: str) -> bytes:
-        return _sum(None) if (at := self._starts.get(column)) is None else sums[at : at + _SIZE]
+        return _sums([None]) if (at := self._starts.get(column)) is None else sums[at : at + _SIZE]
 
 
 def _key(table: TargetTable, row: Cells) -> str:
     return json.dumps([it.hex() if isinstance(it, bytes) else str(it) for it in map(row.get, table.key)])
 
 
-def _sum(value: object) -> bytes:
-    return blake2b(repr(value).encode(), digest_size=_SIZE).digest()
+def _sums(values: Iterable[object]) -> bytes:
+    """Python's hash of a text is SipHash. It differs between processes, but the file never leaves this one."""
+    return array("q", map(hash, map(repr, values))).tobytes()
