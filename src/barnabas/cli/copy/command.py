@@ -18,7 +18,7 @@ from barnabas.cli.connect.session import Authority, Url, with_worker
 from barnabas.cli.connection.access import Asked
 from barnabas.cli.copy import copies
 from barnabas.cli.copy.addresses import Address, is_secret, parse, password_variable
-from barnabas.cli.copy.connectors import Copy
+from barnabas.cli.copy.connectors import CopyPlan
 from barnabas.cli.copy.progress import Progress, follow, progress_of
 from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.terminal.output import on_one_line, show_json, show_table
@@ -68,7 +68,7 @@ def create(
 
     Passwords come from BARNABAS_SOURCE_PASSWORD and BARNABAS_TARGET_PASSWORD, or from a prompt.
     """
-    copy = Copy(
+    copy = CopyPlan(
         name,
         parse("source", source),
         parse("target", target),
@@ -102,7 +102,7 @@ def _names(given: Sequence[str] | None, option: str) -> list[str]:
     return names
 
 
-def _password(address: Address, copy: Copy) -> str:
+def _password(address: Address, copy: CopyPlan) -> str:
     variable, settings = password_variable(address.side), copy.overrides[address.side]
     if variable in os.environ:
         return os.environ[variable]

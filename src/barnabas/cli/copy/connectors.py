@@ -54,7 +54,7 @@ def part_of(connector: str, config: Mapping[str, str | None]) -> tuple[str, str,
 
 
 @dataclass(frozen=True)
-class Copy:
+class CopyPlan:
     name: str
     source: Address
     target: Address

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from barnabas.cli.copy.addresses import Side, is_secret
-from barnabas.cli.copy.connectors import Config, Copy, connector_name, part_of, slot_name, topics_of
+from barnabas.cli.copy.connectors import Config, CopyPlan, connector_name, part_of, slot_name, topics_of
 from barnabas.cli.failures import CommandError
 from barnabas.connect.client import ConnectClient, WorkerError
 
@@ -53,7 +53,7 @@ async def find(client: ConnectClient, name: str) -> Found:
     return found
 
 
-async def create(client: ConnectClient, copy: Copy) -> bool:
+async def create(client: ConnectClient, copy: CopyPlan) -> bool:
     """Creates the connectors that are missing. Returns whether any was."""
     connectors = await client.connectors()
     found = copies_among(connectors).get(copy.name) or Found(copy.name, new_mark(), {})
@@ -87,7 +87,7 @@ def _differing(stored: dict[str, str | None], wanted: Config) -> list[str]:
     return sorted(name for name in names if stored.get(name) != wanted.get(name))
 
 
-async def _lacks(client: ConnectClient, copy: Copy, config: Config) -> list[str]:
+async def _lacks(client: ConnectClient, copy: CopyPlan, config: Config) -> list[str]:
     lacks = []
     for judged in (await client.validate(config | {"validate.copy": "true"}))["configs"]:
         value = judged["value"] or {"errors": []}
