@@ -104,10 +104,11 @@ class Site:
             exists, count = "SELECT to_regclass('orders') IS NOT NULL", "SELECT count(*) FROM orders"
             yield config, lambda: target.value(exists) and target.value(count)
 
-    def cost(self, worker: WorkerProcess, load: Load, topic: str = "") -> float:
-        """In µs for a row, from the connector's creation to its last row."""
+    def cost(self, worker: WorkerProcess, load: Load, topic: str = "", *, name: str = "") -> float:
+        """In µs for a row, from the connector's creation to its last row. One with a name stays, stopped."""
         with load as (config, count):
-            name, rest, before = f"load-{next(_NUMBERS)}", worker.rest, cpu_of(worker.process.pid)
+            stays, name = bool(name), name or f"load-{next(_NUMBERS)}"
+            rest, before = worker.rest, cpu_of(worker.process.pid)
             rest.configure(name, {**config, "topics": topic} if topic else config)
             rest.wait_for(name, "RUNNING", "RUNNING")
             while count() < self.rows:  # a large table takes longer than any fixed limit
@@ -118,7 +119,8 @@ class Site:
             seconds = cpu_of(worker.process.pid) - before
             rest.ok("PUT", f"/connectors/{name}/stop")
             rest.wait_for(name, "STOPPED")
-            rest.ok("DELETE", f"/connectors/{name}")
+            if not stays:
+                rest.ok("DELETE", f"/connectors/{name}")
         return seconds / self.rows * 1e6
 
     def turn(self, worker: WorkerProcess) -> dict[str, float]:
@@ -149,6 +151,8 @@ class Site:
     def worker(self, name: str, command: list[str] | None = None) -> WorkerProcess:
         settings = java_worker.distributed_settings(self.broker.bootstrap, f"workers-{name}")
         settings["barnabas.connect.allowed.paths"] = str(self.folder)
+        if command is None:  # bench/comparison.py measures that, and the older release lacks the setting
+            settings["barnabas.connect.compare.enable"] = "false"
         return WorkerProcess(self.folder / name, settings, command=command)
 
 
