@@ -34,6 +34,7 @@ def test_a_command_logs_to_standard_error_without_asking_for_it():
 def test_a_warning_stays_out_of_the_json_of_sql_test(tmp_path):
     statements, inputs = tmp_path / "copy.sql", tmp_path / "trips.json"
     statements.write_text(
+        "SET 'barnabas.sql.dialect'='ksqldb';"
         "CREATE STREAM trips (km INT) WITH (kafka_topic='trips', value_format='JSON');"
         "CREATE STREAM copy AS SELECT * FROM trips;"
     )
