@@ -85,6 +85,8 @@ class Progress(Struct, frozen=True, omit_defaults=True):
     """The offset that the sink has found committed without a `Progress`, as after a user has set it."""
     is_late: bool = False
     """The topic has got the partition after the sink began. Its first event shows that keys have moved."""
+    restore: str = ""
+    """Marks the last time that the target was found to lack what the sink had written."""
 
     @staticmethod
     def first(start: int, now: int) -> Progress:
@@ -130,7 +132,16 @@ class Progress(Struct, frozen=True, omit_defaults=True):
         return self.after(((latest, 0) for latest in headers), self.through)
 
     def after_gap(self, now: int) -> Progress:
-        return Progress(now, "gap", is_spent=self.is_spent or self.has_asked, tables=self.tables)
+        return Progress(now, "gap", is_spent=self.is_spent or self.has_asked, tables=self.tables, restore=self.restore)
+
+    def after_restore(self, mark: str, now: int) -> Progress:
+        """The target may have lost a repair. Its sink would take that snapshot for whole, and its rows for stale.
+
+        If no snapshot has removed rows, a comparison finds what is lost at less cost.
+        """
+        if not any(it.latest.removal for it in self.tallies.values()):
+            return replace(self, restore=mark)
+        return replace(self.after_gap(now), loss="", restore=mark)
 
     def after_loss(self, loss: Loss, number: int = 0) -> Progress:
         """A repair would skip the same event again, so none follows a skip."""

@@ -157,9 +157,16 @@ class TargetTableStates:
     def doubt(self, table: str, doubt: Doubt) -> None:
         if self.doubts.get(table) != doubt:
             self.doubts = {**self.doubts, table: doubt}
+            for topic in (it for it, tables in self._tables.items() if table in tables and doubt.reason == BEHIND):
+                self._whole.pop(topic, None)
         if table not in self._states:  # it may be gone, together with its state
             self._states[table] = IN_SYNC
             self._show()
+
+    def restore_of(self, topic: str) -> str:
+        doubts = (self.doubts.get(table) for table in sorted(self.all_tables_of(topic)))
+        marks = [it.mark for it in doubts if it and it.reason == BEHIND]
+        return digest(marks) if marks else ""
 
     def lose(self, table: str, field: str) -> None:
         """A column has taken only a part of a value. A comparison would cut the source's value in the same way."""
@@ -250,6 +257,9 @@ class TargetTableSink:
 
     def all_tables_of(self, topic: str) -> Collection[str]:
         return self._states.all_tables_of(topic)
+
+    def restore_of(self, topic: str) -> str:
+        return self._states.restore_of(topic)
 
     def learn(self, topic: str, state: TableState | None, whole: Sequence[LatestSnapshot]) -> None:
         self._states.learn(topic, state, whole)

@@ -76,6 +76,10 @@ class AppliesChanges(Protocol):
         """With those of earlier tasks. The worker calls it in its own thread."""
         ...
 
+    def restore_of(self, topic: str) -> str:
+        """A mark of the last time that its tables lacked what the sink had written. Empty if they never have."""
+        ...
+
     def expect(self, offsets: Mapping[TopicPartition, int]) -> None:
         """The group's offsets of the partitions that are being opened. The target must have all before them."""
 
@@ -244,6 +248,15 @@ class SyncCheck:
             topic.own[partition] = topic.own[partition].after_gap(_now())
             topic.ends, topic.sources, topic.gone, topic.poll_at = None, None, set(), -inf
 
+    def _record_restores(self) -> None:
+        for name, topic in self._topics.items():
+            mark = self._sink.restore_of(name)
+            if new := {
+                at: it.after_restore(mark, _now()) for at, it in topic.own.items() if mark not in ("", it.restore)
+            }:
+                topic.own.update(new)
+                topic.ends, topic.sources, topic.gone, topic.poll_at = None, None, set(), -inf
+
     @property
     def captured(self) -> list[TopicPartition]:
         """The loop moves their offsets past markers and gaps, because no record does."""
@@ -304,6 +317,7 @@ class SyncCheck:
 
     async def step(self) -> bool:
         """Call it about once a second. Returns whether a verdict waits for the task's next commit."""
+        self._record_restores()
         if not (due := {name: topic for name, topic in self._topics.items() if _is_undecided(topic)}):
             return False
         try:

@@ -88,6 +88,24 @@ def test_a_copy_is_whole_after_its_database_is_restored(site, tmp_path):
     wait_until_equal(site, since)
 
 
+@pytest.mark.parametrize("change", ["SELECT 1", "UPDATE t SET is_odd = 7 WHERE id = 1"])
+def test_a_restore_to_before_a_repair_gets_another_and_loses_no_row(site, tmp_path, change):
+    copied(site, 101)
+    site.copy.sql("CREATE TABLE deleted (id int)")
+    site.copy.sql("CREATE TRIGGER note AFTER DELETE ON t BEGIN INSERT INTO deleted VALUES (old.id); END")
+    with stopped(site, site.sink):
+        site.copy.sql(f"VACUUM INTO '{tmp_path}/backup.db'")
+    site.postgres.sql("ALTER TABLE t ALTER is_odd TYPE bigint USING is_odd + 100")
+    eventually(lambda: site.copy.sql("SELECT min(is_odd) FROM t") == [(100,)], "the rewrite is repaired", pause=0.1)
+    wait_until_equal(site)
+    with stopped(site, site.sink):
+        since = time.time() * 1000
+        shutil.copy(tmp_path / "backup.db", tmp_path / "copy.db")
+    site.postgres.sql(change)
+    wait_until_equal(site, since)
+    assert site.copy.sql("SELECT id FROM deleted") == []
+
+
 def test_added_partitions_bring_no_old_value_back(site):
     copied(site, 300)
     since = equal_at(site)

@@ -107,7 +107,8 @@ class Positions:
                 notes.doubt = Doubt(REPLACED, identity)
             notes.identities = {it: own for it, own in (notes.identities | {name: identity}).items() if own}
         if stored < wanted:
-            notes.doubt = Doubt(BEHIND if found else _UNKNOWN, f"{partition[1]}:{stored}:{wanted}")
+            is_lost = found or (notes.doubt and notes.doubt.reason == EMPTY)
+            notes.doubt = Doubt(BEHIND if is_lost else _UNKNOWN, f"{partition[1]}:{stored}:{wanted}")
         values = {"next_offset": max(stored, wanted), "notes": msgspec.json.encode(notes).decode()}
         if found:
             database.connection.execute(self._table.update().where(self._row(partition)).values(values))

@@ -122,12 +122,12 @@ class Mirror(Target):
     def check_offsets(self, committed: Mapping[TopicPartition, int]) -> None:
         """Doubt the table unless it has what the group has committed."""
         table, mark = self._table.refresh(), str(sorted(committed.values()))
+        if (snapshot := table.current_snapshot()) is None or is_empty(snapshot):
+            self._store.doubt(Doubt(EMPTY, mark))
         for partition, offset in sorted(committed.items()):
             key = offsets.key_of(self._connector, partition)
             if max(offsets.stored(table, it).offset for it in (key, offsets.passed_key(key))) < offset:
                 self._store.doubt(Doubt(BEHIND, f"{partition[1]}:{offset}"))
-        if (snapshot := table.current_snapshot()) is None or is_empty(snapshot):
-            self._store.doubt(Doubt(EMPTY, mark))
 
     def pass_over(self, reached: Mapping[TopicPartition, int]) -> None:
         """The group will have these offsets after the next commit."""
