@@ -175,6 +175,18 @@ def test_a_copy_can_keep_its_rows_at_a_truncation(copy, config):
     assert copy.ids() == [1, 2]
 
 
+def test_rows_that_were_kept_at_a_truncation_are_no_difference_and_outlive_a_snapshot(copy):
+    table = CapturedTable(partitions=1)
+    with copy.driver({"truncate.enabled": False}) as driver:
+        copy.send(driver, *table.snapshot(), *filled(table, 1))
+        assert not driver.task.keeps_rows("t")
+        copy.send(driver, table.truncate(), *filled(table, 2))
+        copy.reopen(driver)
+        assert (driver.task.keeps_rows("t"), copy.state(driver).state) == (True, "in sync")
+        copy.send(driver, *table.snapshot(*rows(2)))
+    assert copy.ids() == [1, 2]
+
+
 def test_a_truncation_waits_if_nothing_shows_whose_the_rows_are(copy):
     table = CapturedTable(partitions=1)
     row, truncation = *filled(table, 1), table.truncate()

@@ -122,7 +122,7 @@ class TargetTableState(Struct, frozen=True, omit_defaults=True):
     writers: tuple[str, ...] = ()
     """The sinks that have written to the table. With more than one, a removal needs `confirmed`."""
     is_archive: bool = False
-    """It may have rows whose deletes were kept from it on purpose, so `stale.rows=auto` removes none."""
+    """It may have rows whose deletes or truncation were left out on purpose, so `stale.rows=auto` removes none."""
     excess: tuple[int, int] | None = None
     """The counts of stale rows and of all rows, if the first are too many to remove without the user's consent."""
     confirmed: int = 0

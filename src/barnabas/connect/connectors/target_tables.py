@@ -75,7 +75,7 @@ def _state_with_stale_rows(state: TargetTableState) -> TableState:
     if len(state.writers) > 1:
         why = f"{found}, and the sinks {' and '.join(state.writers)} have written to it. {otherwise}"
     elif state.is_archive:
-        why = f"{found}, and a transform or the source has left out deletes. {otherwise}"
+        why = f"{found}, and a transform or a setting has left out deletes or a truncation. {otherwise}"
     elif state.excess:
         why = "the repair would remove {:,} of its {:,} rows. Check that the source should lack them".format(
             *state.excess

@@ -8,6 +8,7 @@ from itertools import groupby
 from typing import Any, Final, Literal, NamedTuple
 
 import sqlalchemy as sql
+from msgspec.structs import replace
 from sqlalchemy import exc
 
 from barnabas.connect.api import ConnectError, RetriableError, Sink, TopicPartition
@@ -211,6 +212,9 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
         except DataError as error:
             self._refuse(record, error)
             return None
+        is_truncate = change is not None and change.action == "truncate" and not is_empty_snapshot(record)
+        if latest and is_truncate and self.settings.truncate_enabled is False:
+            latest = replace(latest, keeps_deleted=True)  # or else a repair would remove the rows that stay
         return change and _Event(record, change, latest)
 
     def _with_states(self, store: TableStateStore, events: list[_Event]) -> list[_Event]:
