@@ -6,10 +6,11 @@ from contextlib import closing
 
 import pytest
 
-from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
+from barnabas.connect.api.comparison import UNFIT
+from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowHeader, SourceColumn
 from barnabas.connect.connectors.sql import stored_rows, written_keys
 from barnabas.connect.connectors.sql.sink import SqlSink
-from barnabas.connect.data import DataError
+from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.driver import SinkDriver
 from tests.support.connect import mariadb_server
 from tests.support.connect.copied_again import Cases, Target, filled, rows
@@ -212,6 +213,26 @@ def test_a_comparison_reads_in_pages_and_holds_no_transaction(copy, monkeypatch)
             assert not tables._database.connection.in_transaction()
             pages.append([int(row["id"]) for row in page])
     assert pages == [[8, 9], [10, 11], [12]]
+
+
+@pytest.mark.parametrize("copy", ["postgresql"], indirect=True)
+@pytest.mark.parametrize(
+    ("kind", "rounded", "is_equal"), [("bytea", "", False), ("bytea", "bits", True), ("varbit", "", True)]
+)
+def test_a_comparison_sees_a_column_that_keeps_only_a_part_of_a_value(copy, kind, rounded, is_equal):
+    copy.db.sql(f"CREATE TABLE t (id int PRIMARY KEY, bits {kind})")
+    key, bits = {"id": Schema("int32")}, Schema("bytes", name="io.debezium.data.Bits")
+    headers = [COLUMNS.header({"bits": SourceColumn("varbit", Form("bytes", bits.name))})]
+    headers += [ROW.header(RowHeader(texts={"bits": "0010"}))]
+    schemas = Schema.struct(key | {"bits": bits}), Schema.struct(key)
+    event = SinkRecord("t", {"id": 1, "bits": b"\2"}, {"id": 1}, *schemas, headers)
+    with copy.driver({"round.fields": rounded}) as driver:
+        copy.send(driver, event)
+        tables = stored_rows.SqlTargetTables(driver.task.settings, None)
+    with closing(tables._database):
+        table = tables.target_table("t", event)
+        [[stored]], [written] = table.stored(), table.written([event])
+    assert written == (stored if is_equal else stored | {"bits": UNFIT})
 
 
 def test_consent_to_a_large_removal_spares_the_rows_of_another_program(copy):

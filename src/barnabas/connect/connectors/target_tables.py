@@ -169,7 +169,7 @@ class TargetTableStates:
         return digest(marks) if marks else ""
 
     def lose(self, table: str, field: str) -> None:
-        """A column has taken only a part of a value. A comparison would cut the source's value in the same way."""
+        """A column has taken only a part of a value. After a restart, only a comparison shows that."""
         if table not in self._lossy:
             why = f"the column {field} keeps only a part of its values: give it the source's type, or allow the loss"
             command = f"barnabas connector alter {quote(self._connector)} --set {quote(f'round.fields={field}')}"

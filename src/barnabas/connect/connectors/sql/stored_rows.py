@@ -118,6 +118,8 @@ class SqlTargetTable(Tables):
                     self._writers[name] = self._writer(change, name, column.type)
                 if (value := self._writers[name](field)) is None and column.is_required:
                     raise ValueError
+                if self._would_lose(field, name, column, self._writers[name], value):
+                    raise ValueError
                 fitting[name] = value
             except (KeyError, ValueError):
                 is_null = field.value is None and field.text is None and not self._has_column(name)

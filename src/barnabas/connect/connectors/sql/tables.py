@@ -177,6 +177,11 @@ class Tables:
             self._check_padding(change, name, column, len(field.text))
         return value
 
+    def _would_lose(self, field: Field, name: str, column: Column, writer: Writer, value: Any) -> bool:
+        """Whether the column keeps only a part of the value, and the user has not allowed that."""
+        is_checked = column.type.family not in TIMES and field.schema is not None and bool(field.schema.name)
+        return is_checked and loses_text(field, writer, value) and {name, "*"}.isdisjoint(self._settings.round_fields)
+
     def _check_padding(self, change: Change, name: str, column: Column, width: int) -> None:
         """Before the first padded key is written, because `round.fields` cannot cure a table that has both forms."""
         database, key = self._database, (change.table, column.name, width)
@@ -203,7 +208,7 @@ class Tables:
                     f"the key: let the sink create a new table, or add {name} to round.fields"
                 )
             self._warn_of_form(column.name, table=str(change.table))
-            if {name, "*"}.isdisjoint(self._settings.round_fields):
+            if self._would_lose(field, name, column, writer, value):
                 self._lose(str(change.table), name)
         if (logical := time_type(field.schema)) and str(value).lstrip("-").isdecimal():
             if int(value):  # zero is the same in every unit
