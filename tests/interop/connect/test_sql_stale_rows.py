@@ -3,6 +3,7 @@
 import tracemalloc
 import uuid
 from contextlib import closing
+from itertools import islice
 
 import pytest
 
@@ -233,6 +234,39 @@ def test_a_comparison_sees_a_column_that_keeps_only_a_part_of_a_value(copy, kind
         table = tables.target_table("t", event)
         [[stored]], [written] = table.stored(), table.written([event])
     assert written == (stored if is_equal else stored | {"bits": UNFIT})
+
+
+@pytest.fixture(params=["enum", "set"])
+def labelled(request, copy):
+    """A table and its rows, with a key whose labels are not in the order of their texts."""
+    copy.db.sql(f"CREATE TABLE t (a {request.param}('small', 'medium', 'large', '1'), id int, PRIMARY KEY (a, id))")
+    table = CapturedTable(partitions=1)
+    table.key = ("a", "id")
+    return table, [{"a": label, "id": id} for id, label in enumerate(["small", "medium", "large", "1"] * 3)]
+
+
+@pytest.mark.parametrize("copy", ["mariadb"], indirect=True)
+def test_a_comparison_reads_each_row_of_a_key_with_labels(copy, labelled, monkeypatch):
+    monkeypatch.setattr(stored_rows, "PAGE_ROWS", 2)
+    table, every = labelled
+    events = [table.write(it) for it in every]
+    with copy.driver() as driver:
+        copy.send(driver, *events)
+        tables = stored_rows.SqlTargetTables(driver.task.settings, None)
+    with closing(tables._database):
+        pages = islice(tables.target_table("t", events[0]).stored(), len(every))
+        assert sorted((row for page in pages for row in page), key=lambda it: it["id"]) == every
+
+
+@pytest.mark.parametrize("copy", ["mariadb"], indirect=True)
+def test_a_removal_reaches_each_row_of_a_key_with_labels(copy, labelled):
+    table, every = labelled
+    with copy.driver() as driver:
+        copy.send(driver, *map(table.write, every))
+        copy.send(driver, *table.snapshot(*every[1:]))
+        assert (copy.ids(), copy.state(driver).state) == (list(range(1, 12)), "in sync")
+        copy.send(driver, *table.snapshot(*every[4:8]))
+        assert (copy.ids(), copy.state(driver).state) == ([4, 5, 6, 7], "in sync")
 
 
 def test_consent_to_a_large_removal_spares_the_rows_of_another_program(copy):

@@ -83,6 +83,11 @@ def ask(database: Database, query: str, *parameters: object) -> list[Any]:
     return list(database.connection.exec_driver_sql(query, parameters))
 
 
+def position_of(column: Column, name: str) -> str | None:
+    """The number of a value of MariaDB's ENUM or SET, for `key_range`. ORDER BY goes by that, and not by the text."""
+    return f"CAST({name} AS UNSIGNED)" if column.type.family in ("enum", "set") else None
+
+
 def key_range(
     database: Database, names: Sequence[str], after: Sequence[object] | None, end: Sequence[object] | None
 ) -> tuple[list[str], list[object]]:

@@ -15,7 +15,16 @@ from sqlalchemy import exc
 from barnabas.connect.api.comparison import UNFIT, Cells, Incomparable
 from barnabas.connect.connectors.sql.changes import Change, Changes
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
-from barnabas.connect.connectors.sql.layout import Column, ask, hides_rows, key_range, quoted, read_layout, unique_keys
+from barnabas.connect.connectors.sql.layout import (
+    Column,
+    ask,
+    hides_rows,
+    key_range,
+    position_of,
+    quoted,
+    read_layout,
+    unique_keys,
+)
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Shape, Statements, Values, Warnings
 from barnabas.connect.connectors.sql.tables import Tables
@@ -82,7 +91,9 @@ class SqlTargetTable(Tables):
             indexes = unique_keys(database, self._name).values()
         order = next((it for it in indexes if set(it) == set(self.key)), self.key)
         key, places = [f"{table}.{quoted(database, it)}" for it in order], list(map(self.columns.index, order))
-        query, last = self._select(self._all, table), None
+        numbers = {at: it for at, name in zip(places, key, strict=True) if (it := position_of(self._all[at], name))}
+        query, last = self._select(self._all, table, *numbers.values()), None
+        places = [len(self._all) + list(numbers).index(at) if at in numbers else at for at in places]
         has_key = " AND ".join(f"{it} IS NOT NULL" for it in key)
         with self._transaction():
             rows = ask(database, f"{query} WHERE NOT ({has_key}) LIMIT {PAGE_ROWS + 1}")
@@ -90,7 +101,7 @@ class SqlTargetTable(Tables):
             raise Incomparable("the copy has many rows without a key")
         while last is None or rows:
             if rows:
-                yield _cells(self._all, rows)
+                yield _cells(self._all, (row[: len(self._all)] for row in rows))
             tests, values = key_range(database, key, last, None)
             page = f"{query} WHERE {' AND '.join([has_key, *tests])} ORDER BY {', '.join(key)} LIMIT {PAGE_ROWS}"
             with self._transaction():
@@ -158,14 +169,14 @@ class SqlTargetTable(Tables):
             found = ask(database, self._select(columns, name))
         return _cells(columns, found)
 
-    def _select(self, columns: Sequence[Column], table: str) -> str:
+    def _select(self, columns: Sequence[Column], table: str, *more: str) -> str:
         def whole(column: Column) -> str:
             name = quoted(self._database, column.name)
             if self._database.dialect == "postgresql":
                 return f"{name}::text"
             return f"{name} * 1e0" if column.type.family == "float32" else name  # MariaDB would print six digits
 
-        return f"SELECT {', '.join(map(whole, columns))} FROM {table}"
+        return f"SELECT {', '.join([*map(whole, columns), *more])} FROM {table}"
 
     @contextmanager
     def _transaction(self) -> Iterator[None]:

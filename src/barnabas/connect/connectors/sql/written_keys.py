@@ -15,7 +15,16 @@ from sqlalchemy import exc
 from barnabas.connect.changes.target_table_state import Key, TargetTableState
 from barnabas.connect.connectors.sql.changes import Action, TableName
 from barnabas.connect.connectors.sql.database import Database
-from barnabas.connect.connectors.sql.layout import Column, ask, columns_named, full_type, key_range, quoted, read_layout
+from barnabas.connect.connectors.sql.layout import (
+    Column,
+    ask,
+    columns_named,
+    full_type,
+    key_range,
+    position_of,
+    quoted,
+    read_layout,
+)
 from barnabas.connect.connectors.sql.statements import Shape, Statements, Values, Warnings
 from barnabas.connect.connectors.sql.values.types import column_type
 from barnabas.connect.connectors.target_tables import digest
@@ -212,6 +221,7 @@ class WrittenKeys(_KeyTable):
         names = [f"{target}.{name}" for name in self._names()]
         tests, values = key_range(database, self._names(), self._reached, None)
         tests += [f"{name} IS NOT NULL" for name in names]
-        shown = ", ".join(f"{name}::text" if database.dialect == "postgresql" else name for name in names)
+        ends = (position_of(column, name) or name for column, name in zip(self._key, names, strict=True))
+        shown = ", ".join(f"{it}::text" if database.dialect == "postgresql" else it for it in ends)
         query = f"SELECT {shown} FROM {target} WHERE {' AND '.join(tests)} ORDER BY {', '.join(names)}"
         return next(map(tuple, ask(database, f"{query} LIMIT 1 OFFSET {ROWS_AT_ONCE - 1}", *values)), None)
