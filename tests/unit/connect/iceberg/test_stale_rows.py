@@ -2,9 +2,12 @@
 
 import pyarrow
 import pytest
+from pyiceberg.table import update
+from pyiceberg.table.snapshots import Operation, Summary
 
 from barnabas.connect.changes.headers import COLUMNS
 from barnabas.connect.connectors.iceberg.mirror import store
+from barnabas.connect.connectors.iceberg.mirror.audit import AUDIT
 from barnabas.connect.data import DataError
 from tests.support.connect.copied_again import Cases, Target, filled, rows
 from tests.support.connect.copied_tables import CapturedTable
@@ -67,6 +70,44 @@ def test_a_rollback_raises_a_doubt(copy):
         copy.lake.catalog.load_table(TABLE).manage_snapshots().rollback_to_snapshot(first).commit()
         copy.send(driver, *filled(table, 3))
         assert (copy.ids(), TABLE in driver.task.doubts) == ([1, 3], True)
+
+
+def maintain(catalog, *, drops_deleted):
+    """The counts of two rewrites, and then the expiry of all snapshots but the last."""
+    for _ in range(2):
+        table = catalog.load_table(TABLE)
+        old, id = table.current_snapshot(), table.metadata.new_snapshot_id()
+        totals = {name: it for name, it in old.summary.additional_properties.items() if name.startswith("total")}
+        if drops_deleted:
+            live = int(totals["total-records"]) - int(totals["total-position-deletes"])
+            totals |= {"total-records": str(live), "total-position-deletes": "0"}
+        changes = {"snapshot_id": id, "parent_snapshot_id": old.snapshot_id, "sequence_number": old.sequence_number + 1}
+        new = old.model_copy(update=changes | {"summary": Summary(Operation.REPLACE, **totals)})
+        head = update.SetSnapshotRefUpdate.model_validate({"ref-name": "main", "type": "branch", "snapshot-id": id})
+        catalog.commit_table(table, (), (update.AddSnapshotUpdate(snapshot=new), head))
+    table = catalog.load_table(TABLE)
+    older = [it.snapshot_id for it in table.snapshots() if it.snapshot_id != id]
+    table.maintenance.expire_snapshots().by_ids(older).commit()
+
+
+@pytest.mark.parametrize("before", ["nothing", "an append", "an append and a compaction", "an audit without counts"])
+def test_expired_snapshots_count_as_another_programs_rows_unless_the_counts_show_none(copy, before):
+    table, catalog = CapturedTable(partitions=1), copy.lake.catalog
+    with copy.driver() as driver:
+        copy.send(driver, *filled(table, *range(10, 30)))
+        copy.send(driver, *filled(table, 10))
+        if before.startswith("an append"):
+            copy.intrude(9)
+        elif before != "nothing":
+            with (own := catalog.load_table(TABLE)).transaction() as change:
+                change.set_properties({AUDIT: f'{{"sequence": {own.current_snapshot().sequence_number}}}'})
+        maintain(catalog, drops_deleted="compaction" in before)
+        if before == "nothing":
+            copy.send(driver, table.truncate(), *filled(table, 2))
+            assert copy.ids() == [2]
+        else:
+            with pytest.raises(DataError, match="another program"):
+                copy.send(driver, table.truncate())
 
 
 def test_a_key_may_become_text_in_the_middle_of_a_snapshot(copy):

@@ -24,6 +24,8 @@ class Audit(Struct, frozen=True):
     has_others: bool = False
     """Whether the table may have rows that no sink has written."""
     doubt: Doubt | None = None
+    counts: tuple[int, int] | None = None
+    """The `counts_of` the sink's last commit."""
 
 
 def audit_of(metadata: TableMetadata) -> Audit:
@@ -31,13 +33,26 @@ def audit_of(metadata: TableMetadata) -> Audit:
     stored = msgspec.json.decode(metadata.properties.get(AUDIT, "{}"), type=Audit)
     later = [it for it in metadata.snapshots if (it.sequence_number or 0) > stored.sequence]
     has_gap = stored.sequence > 0 and len(later) < metadata.next_sequence_number() - 1 - stored.sequence
-    has_others = stored.has_others or has_gap or any(_adds_rows(it, is_known=stored.sequence > 0) for it in later)
     current, doubt = metadata.current_snapshot(), stored.doubt
+    has_others = stored.has_others or any(_adds_rows(it, is_known=stored.sequence > 0) for it in later)
+    has_others |= has_gap and _may_have_grown(stored.counts, counts_of(current))
     is_rolled_back = ((current and current.sequence_number) or 0) < stored.sequence
     if is_rolled_back or (stored.sequence and any(map(_removes_rows, later))):
         doubt = Doubt("another program has removed rows from the target", str(stored.sequence))
     has_rows = current is not None and not is_empty(current)
-    return Audit(stored.sequence, has_others and has_rows, doubt)
+    return Audit(stored.sequence, has_others and has_rows, doubt, stored.counts)
+
+
+def counts_of(snapshot: Snapshot | None) -> tuple[int, int] | None:
+    """The records in its data files, and those of them that are not deleted. None if its summary does not say."""
+    if snapshot is None or snapshot.summary is None or (total := snapshot.summary["total-records"]) is None:
+        return None
+    return int(total), int(total) - int(snapshot.summary["total-position-deletes"] or 0)
+
+
+def _may_have_grown(old: tuple[int, int] | None, new: tuple[int, int] | None) -> bool:
+    """Maintenance adds no record. It may drop deleted ones, and then only the second count shows another's rows."""
+    return old is None or new is None or new[0] > old[0] or new[1] > old[1]
 
 
 def is_empty(snapshot: Snapshot) -> bool:

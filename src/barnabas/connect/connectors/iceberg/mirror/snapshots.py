@@ -28,7 +28,7 @@ from pyiceberg.table.snapshots import Operation, Snapshot, SnapshotSummaryCollec
 
 from barnabas.connect.api import FatalError
 from barnabas.connect.api.tables import Doubt
-from barnabas.connect.connectors.iceberg.mirror.audit import AUDIT, Audit, audit_of
+from barnabas.connect.connectors.iceberg.mirror.audit import AUDIT, Audit, audit_of, counts_of
 
 _FEW_ENTRIES: Final = 100
 _SMALL_MANIFESTS: Final = 8
@@ -100,7 +100,8 @@ class Snapshots:
             }
         )
         found = audit_of(metadata)
-        audit = msgspec.json.encode(Audit(sequence, found.has_others and not owns_all, self.doubt or found.doubt))
+        has_others = found.has_others and not owns_all
+        audit = msgspec.json.encode(Audit(sequence, has_others, self.doubt or found.doubt, counts_of(snapshot)))
         head = {"ref-name": MAIN_BRANCH, "type": SnapshotRefType.BRANCH, "snapshot-id": id}
         retention = metadata.refs[MAIN_BRANCH].model_dump() if MAIN_BRANCH in metadata.refs else {}
         updates = (
