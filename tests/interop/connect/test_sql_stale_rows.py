@@ -269,6 +269,22 @@ def test_a_removal_reaches_each_row_of_a_key_with_labels(copy, labelled):
         assert (copy.ids(), copy.state(driver).state) == ([4, 5, 6, 7], "in sync")
 
 
+@pytest.mark.parametrize("copy", ["mariadb"], indirect=True)
+@pytest.mark.parametrize("step", ["a restart", "a truncation", "a snapshot"])
+def test_the_sinks_own_keys_follow_a_new_collation(copy, step):
+    copy.db.sql("CREATE TABLE t (name varchar(9) PRIMARY KEY, id int) CHARSET utf8mb4 COLLATE utf8mb4_general_ci")
+    table, new = CapturedTable(partitions=1), {"name": "c", "id": 3}
+    table.key = ("name",)
+    with copy.driver() as driver:
+        copy.send(driver, table.write({"name": "a", "id": 1}))
+        copy.db.sql("ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci")
+        if step == "a restart":
+            driver.restart()
+        copy.send(driver, *(table.snapshot(new) if step == "a snapshot" else (table.truncate(), table.write(new))))
+        copy.wait(driver)
+        assert (copy.ids(), copy.state(driver).state) == ([3], "in sync")
+
+
 def test_consent_to_a_large_removal_spares_the_rows_of_another_program(copy):
     table = CapturedTable()
     with copy.driver() as driver:

@@ -177,6 +177,8 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
             self._offsets.prepare(database.connection, self.context.connector, records[0])
         for table in {step.table for step in steps if step.epoch}:
             self._truncations.prepare(table)
+        for table in {step.table for step in steps if step.latest and step.is_truncate}:
+            self._state_store.forget_layouts(table)
         for table in {step.table for step in steps if step.latest}:
             self._state_store.prepare_keys(
                 table, (it.row for it in steps if it.table == table and it.row and it.latest)

@@ -163,6 +163,12 @@ class TableStateStore:
         self._change(table, lambda _: lost)
         raise Overtaken
 
+    def forget_layouts(self, table: TableName) -> None:
+        """Have `prepare_keys` look at the target again. No event shows that its key has got another collation."""
+        self._written_keys.pop(table, None)
+        if self._own_keys.get(table):
+            del self._own_keys[table]
+
     def _prepare_own_keys(self, table: TableName, state: TargetTableState, shapes: Iterable[Shape]) -> None:
         """Only `stale.rows=auto` asks who has written a row. Rows from before a new key are known by the former one."""
         if not (self._is_durable and self.rules.policy == "auto" and state.key) or self._own_keys.get(table) == {}:
@@ -301,6 +307,7 @@ class TableStateStore:
             if not isinstance(error, exc.DBAPIError):
                 raise
             self._complain(table, error)
+            self.forget_layouts(table)
             self._stall_timer[table].renew()
             self._change(table, lambda state: state.blocked("refused"))
 

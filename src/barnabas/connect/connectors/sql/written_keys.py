@@ -63,7 +63,7 @@ class _KeyTable:
         self._key: list[Column] = []
 
     def prepare(self) -> bool:
-        """Create the table, or follow a key's column that was widened. Returns whether the table was there."""
+        """Create the table, or follow a new type or collation of its key. Returns whether the table was there."""
         database, connection = self._database, self._database.connection
         with connection.begin():
             target, own = read_layout(database, self._target), read_layout(database, self.name)
@@ -94,13 +94,14 @@ class _KeyTable:
         return [f"CREATE TABLE {table} AS {select}", f"{index} ({key})"]
 
     def _widenings(self, own: list[Column]) -> list[str]:
-        database, types = self._database, {it.name: it.type for it in own}
+        database = self._database
+        types = {it.name: (it.type, full_type(database, self.name, it)) for it in own}
         form = "MODIFY {0} {1}" if database.dialect == "mariadb" else "ALTER {0} TYPE {1} USING {0}::text::{1}"
         return [
             f"ALTER TABLE {quoted(database, *self.name)} "
             + form.format(quoted(database, it.name), full_type(database, self._target, it))
             for it in self._key
-            if database.dialect != "sqlite" and types.get(it.name) != it.type
+            if database.dialect != "sqlite" and types.get(it.name) != (it.type, full_type(database, self._target, it))
         ]
 
     @property
