@@ -323,7 +323,8 @@ def _parts_of(
         statuses = TopicLog(cluster, settings.status_topic())
         group = Distributed(cluster, membership, worker_id, configs, changes)
     board = StatusBoard(statuses, worker_id, configs.state, group, changes, tracks_topics=settings.tracks_topics)
-    claims = TableClaims(configs.state, board.statuses, worker.kind, compares=worker.settings.compares)
+    compares, interval = worker.settings.compares, worker.settings.compare_interval_ms
+    claims = TableClaims(configs.state, board.statuses, worker.kind, compares=compares, interval=interval)
     return Parts(worker, configs, group, board, changes, claims), witness
 
 

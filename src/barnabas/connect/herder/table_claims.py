@@ -5,6 +5,7 @@ All of it comes from the config topic and the status topic, so each worker shows
 
 from __future__ import annotations
 
+import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from shlex import quote
@@ -22,6 +23,7 @@ from barnabas.connect.runtime.verify.standing import Claim, Standing
 
 _LONGEST_CAUSE: Final = 500
 _NO_SOURCE: Final = TableState("not compared", "no connector on this Connect cluster is known to write to its topic")
+_OUTDATED: Final = TableState("not compared", "it was last found equal more than two intervals ago")
 
 
 class SinkTable(Struct, frozen=True):
@@ -34,6 +36,8 @@ class SinkTable(Struct, frozen=True):
     originals: frozenset[tuple[str, str]]
     """Each source's connector and table, as far as the events' headers have shown them."""
     keeps_rows: bool
+    failure: TableState | None
+    """Of the sink itself. It is no alarm, because the sink's own state is one."""
 
 
 class ShownTables(Struct, frozen=True):
@@ -53,9 +57,17 @@ def may_signal(configs: ConfigState, sink: str, source: str) -> bool:
 
 class TableClaims:
     def __init__(
-        self, configs: ConfigState, statuses: Statuses, kind: Callable[[Config], str], *, compares: bool
+        self,
+        configs: ConfigState,
+        statuses: Statuses,
+        kind: Callable[[Config], str],
+        *,
+        compares: bool,
+        interval: int,
+        now: Callable[[], int] = lambda: time.time_ns() // 1_000_000,
     ) -> None:
         self._configs, self._statuses, self._kind, self._compares = configs, statuses, kind, compares
+        self._interval, self._now = interval, now
         self._as_of = -1, -1
         self._copies: dict[str, dict[str, SinkTable]] = {}
 
@@ -76,7 +88,12 @@ class TableClaims:
     def state(self, connector: str, table: str, own: TableState) -> TableState:
         """`own` is what one of the connector's tasks says."""
         if own.state not in ALARMS and (copy := self.copies(connector).get(table)):
-            shown = self.standing(connector, table).shown(copy.claim)
+            standing = self.standing(connector, table)
+            shown = standing.shown(copy.claim)
+            if copy.failure and shown.state in ("in sync", "comparing"):
+                shown = copy.failure
+            elif shown.state == "in sync" and standing.is_outdated(self._now(), self._interval):
+                shown = _OUTDATED
             return shown if own.state == "in sync" or shown.state in ALARMS else own
         return _NO_SOURCE if own.state == "in sync" and self._is(connector, "sink") else own
 
@@ -115,6 +132,7 @@ class TableClaims:
             for table, facts in summary.facts.items():
                 said[table].append((facts, summary.state_of(table)))
         every = sorted(name for name in self._configs.connectors if said and self._is(name, "source"))
+        failure = self._own_failure(sink)
         for table, own in said.items():
             topics = frozenset(topic for facts, _ in own for topic in facts.topics)
             originals = frozenset(it for facts, _ in own for it in facts.originals)
@@ -122,7 +140,8 @@ class TableClaims:
             sources = tuple(it for it in every if it in named or topics & self._statuses.topics.get(it, set()))
             doubts = {it for facts, _ in own for it in facts.doubts}
             claim = self._claim(sink, sources, originals, doubts, [state for _, state in own])
-            yield table, SinkTable(claim, topics, sources, originals, any(facts.keeps_rows for facts, _ in own))
+            keeps_rows = any(facts.keeps_rows for facts, _ in own)
+            yield table, SinkTable(claim, topics, sources, originals, keeps_rows, failure)
 
     def _claim(
         self,
@@ -150,12 +169,20 @@ class TableClaims:
             obstacle = "its source has another owner"
         return Claim(frozenset(doubts), trouble, obstacle)
 
+    def _cause_of_failure(self, name: str) -> str | None:
+        failed = next((it for it in self._statuses_of(name) if it.state == "FAILED"), None)
+        return None if failed is None else (failed.trace or "").strip().rpartition("\n")[2][:_LONGEST_CAUSE]
+
+    def _own_failure(self, sink: str) -> TableState | None:
+        if (cause := self._cause_of_failure(sink)) is None:
+            return None
+        return TableState("not compared", f"the sink has failed: {cause}", f"barnabas connector status {quote(sink)}")
+
     def _failure(self, sink: str, source: str) -> TableState | None:
-        if (failed := next((it for it in self._statuses_of(source) if it.state == "FAILED"), None)) is None:
+        if (cause := self._cause_of_failure(source)) is None:
             return None
         if not may_signal(self._configs, sink, source):
             return TableState("out of sync", "its source has failed. Ask the source's owner")
-        cause = (failed.trace or "").strip().rpartition("\n")[2][:_LONGEST_CAUSE]
         command = f"barnabas connector status {quote(source)}"
         return TableState("out of sync", f"its source {source} has failed: {cause}", command)
 

@@ -10,18 +10,20 @@ from barnabas.connect.herder.config_state import ConfigState
 from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.statuses import Status, Statuses, standing_record, status_record
 
-IN_SYNC = TableState("in sync")
+IN_SYNC, DAY = TableState("in sync"), 86_400_000
 OF_COPY = Facts(topics=("my.shop.public.t",), originals=(("source", "my.shop.public.t"),))
 
 
 class Cluster:
     def __init__(self, *names):
-        self.configs, self.statuses = ConfigState(), Statuses()
+        self.configs, self.statuses, self.now = ConfigState(), Statuses(), 5
         for name in names:
             for record in Record(name, ConnectorConfig({"kind": name})), Record(f"{name}-0", TaskConfig({})):
                 self.configs.replay(record, self.configs.next_offset)
             self.configs.replay(Record(name, TasksCommit(1)), self.configs.next_offset)
-        self.claims = table_claims.TableClaims(self.configs, self.statuses, lambda it: it["kind"], compares=True)
+        self.claims = table_claims.TableClaims(
+            self.configs, self.statuses, lambda it: it["kind"], compares=True, interval=DAY, now=lambda: self.now
+        )
         self.summary = self.report("sink", {"t": IN_SYNC}, {"t": OF_COPY})
 
     def report(self, name, states, facts, **status):
@@ -46,6 +48,26 @@ def test_a_table_is_in_sync_from_its_comparison_until_its_source_has_trouble():
     assert (cluster.state, cluster.claims.shown("sink", cluster.summary).last_equal) == (IN_SYNC, {"t": 5})
     cluster.report("source", {"public.t": TableState("waiting", "why", "how")}, {"public.t": Facts("waiting")})
     assert cluster.state == TableState("waiting", "at its source source, public.t is waiting: why", "how")
+
+
+def test_the_table_of_a_failed_sink_is_not_in_sync_and_raises_no_second_alarm():
+    cluster = Cluster("sink", "source")
+    cluster.find_equal()
+    cluster.report("sink", {"t": IN_SYNC}, {"t": OF_COPY}, state="FAILED", trace="Traceback\nOSError: disk full\n")
+    why = "the sink has failed: OSError: disk full"
+    assert cluster.state == TableState("not compared", why, "barnabas connector status sink")
+    cluster.report("sink", {"t": IN_SYNC}, {"t": OF_COPY})
+    assert cluster.state == IN_SYNC
+
+
+def test_a_table_is_in_sync_for_two_intervals_at_most():
+    cluster = Cluster("sink", "source")
+    cluster.find_equal()
+    cluster.report("sink", {"t": IN_SYNC}, {"t": OF_COPY}, state="PAUSED")
+    cluster.now += 2 * DAY - 1
+    assert cluster.state == IN_SYNC
+    cluster.now += 2
+    assert cluster.state == TableState("not compared", "it was last found equal more than two intervals ago")
 
 
 def test_a_table_without_a_source_on_this_cluster_is_not_compared():

@@ -22,6 +22,8 @@ _FORMER_DOUBTS: Final = 16
 """So many are remembered that no task shows, because a task that restarts shows none for a while."""
 _MAX_REPAIRS: Final = 3
 _FIRST_PAUSE: Final = 2000
+_SHORTEST_LIFE: Final = 60_000
+"""Of a result. A turn takes a while, however short the interval is."""
 
 
 class Claim(Struct, frozen=True):
@@ -88,6 +90,10 @@ class Standing(Struct, frozen=True, omit_defaults=True):
         if claim.obstacle and state.state in ("comparing", "copying"):
             return TableState("not compared", claim.obstacle)
         return state
+
+    def is_outdated(self, now: int, interval: int) -> bool:
+        """Whether "in sync" is too old to show. A table gets no turn while its sink is paused or behind."""
+        return now - self.equal_at > max(2 * interval, _SHORTEST_LIFE)
 
     def is_due(self, claim: Claim, now: int, interval: int) -> bool:
         """Before the comparison begins, the sink must have written what its topics have now."""
