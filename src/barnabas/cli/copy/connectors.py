@@ -22,6 +22,7 @@ Config = dict[str, str]
 NAME: Final = re.compile(r"[a-z0-9][a-z0-9_-]{0,39}")
 """It becomes a part of a slot's name."""
 _TRANSFORMS: Final = "org.apache.kafka.connect.transforms"
+_OTHER_LOCAL_NAMES: Final = ("localhost.localdomain", "ip6-localhost", "ip6-loopback", "0.0.0.0", "::")
 _CONVERTERS: Final = {
     **dict.fromkeys(("key.converter", "value.converter"), "org.apache.kafka.connect.json.JsonConverter"),
     **dict.fromkeys(("key.converter.schemas.enable", "value.converter.schemas.enable"), "true"),
@@ -234,8 +235,11 @@ def _port(address: Address) -> int:
     return address.port or (5432 if address.kind == "postgresql" else 3306)
 
 
-def _place(address: Address) -> tuple[str, int, str]:
-    return address.kind.replace("mariadb", "mysql") + address.host, _port(address), address.path
+def _place(address: Address) -> tuple[str, str, int, str]:
+    """No name is resolved, because only the worker knows what it means there."""
+    host = address.host.removesuffix(".")
+    is_local = _is_loopback(host) or host.endswith(".localhost") or host in _OTHER_LOCAL_NAMES
+    return address.kind.replace("mariadb", "mysql"), "localhost" if is_local else host, _port(address), address.path
 
 
 def _is_loopback(host: str) -> bool:

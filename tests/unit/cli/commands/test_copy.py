@@ -27,6 +27,17 @@ def test_a_dry_run_shows_no_password(run: Run, monkeypatch: pytest.MonkeyPatch) 
     assert (sink["iceberg.catalog.uri"], sink["iceberg.catalog.warehouse"]) == ("https://lake/api", "w")
 
 
+@pytest.mark.parametrize(
+    "host", ["127.0.0.1:5432", "127.0.1.1", "[::1]", "LOCALHOST.", "db.localhost", "ip6-localhost"]
+)
+def test_all_names_of_loopback_are_one_host(run: Run, host: str) -> None:
+    source = "postgresql://localhost/shop"
+    result = run("copy", "create", "shop", source, f"postgres://{host}/shop", "--dry-run")
+    assert (result.code, "the target is the source itself" in result.err) == (2, True)
+    planned(run, source, f"postgres://{host}/other")
+    planned(run, "postgresql://localhost:5433/shop", f"postgres://{host}/shop")
+
+
 def test_no_two_copies_share_a_slot_or_a_topic(run: Run) -> None:
     first, second = (planned(run, SOURCE, TARGET)[0] for _ in range(2))
     own = {"slot.name", "publication.name", "transforms.mark.replacement"}
