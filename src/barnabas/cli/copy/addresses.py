@@ -18,10 +18,17 @@ _KINDS: Final[Mapping[Side, tuple[str, ...]]] = {
 }
 _ON_DISK: Final = ("sqlite", "iceberg")
 _SECRET: Final = re.compile(r"password|secret|token|credential|salt|jaas|[.-]key$|\.header\.", re.IGNORECASE)
+_PASSWORD: Final = re.compile(r"://[^:/]*:.+@|(password|pwd|secret|token)=[^&;]", re.IGNORECASE | re.DOTALL)
+_PLACEHOLDER: Final = re.compile(r"\$\{[^}]*\}")
 
 
 def is_secret(setting: str) -> bool:
     return _SECRET.search(setting) is not None
+
+
+def has_password(value: str) -> bool:
+    """As the URL of a catalog's database may. A placeholder only says where the worker finds one."""
+    return _PASSWORD.search(_PLACEHOLDER.sub("", value)) is not None
 
 
 def password_variable(side: Side) -> str:
@@ -72,6 +79,11 @@ def parse(side: Side, url: str) -> Address:
         raise UsageError(expected)
     if parts.password is not None or any(map(is_secret, options)):
         raise UsageError(f"other users can see a command's arguments: put the password in {password_variable(side)}")
+    if any(map(has_password, options.values())):
+        raise UsageError(
+            "other users can see a command's arguments: in an option, write ${env:NAME} for the password, "
+            "and give the worker that variable"
+        )
     path = unquote(parts.path)
     if kind in _ON_DISK:
         if parts.netloc or not path.startswith("/"):

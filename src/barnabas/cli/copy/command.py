@@ -17,7 +17,7 @@ from barnabas.cli.arguments.options import AsJson, CommandConfig, Profile, noun,
 from barnabas.cli.connect.session import Authority, Url, with_worker
 from barnabas.cli.connection.access import Asked
 from barnabas.cli.copy import copies
-from barnabas.cli.copy.addresses import Address, is_secret, parse, password_variable
+from barnabas.cli.copy.addresses import Address, has_password, is_secret, parse, password_variable
 from barnabas.cli.copy.connectors import CopyPlan
 from barnabas.cli.copy.progress import Progress, follow, progress_of
 from barnabas.cli.failures import EXIT_FAILED, UsageError
@@ -79,7 +79,10 @@ def create(
     )
     configs = copy.connectors(copies.new_mark()).values()  # a wrong option is refused before a password is asked for
     if dry_run:
-        shown = [{key: "[hidden]" if is_secret(key) else value for key, value in it.items()} for it in configs]
+        shown = [
+            {key: "[hidden]" if is_secret(key) or has_password(value) else value for key, value in it.items()}
+            for it in configs
+        ]
         show_json([{"name": config.pop("name"), "config": config} for config in shown])
         return
     copy = replace(copy, passwords={it.side: _password(it, copy) for it in (copy.source, copy.target)})

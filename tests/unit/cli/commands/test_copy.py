@@ -38,6 +38,21 @@ def test_all_names_of_loopback_are_one_host(run: Run, host: str) -> None:
     planned(run, "postgresql://localhost:5433/shop", f"postgres://{host}/shop")
 
 
+@pytest.mark.parametrize(
+    "uri", ["postgresql://u:sesame@h/db", "postgresql://:a/sesame@h", "jdbc:x://h?password=sesame"]
+)
+def test_a_password_inside_a_value_is_refused_in_a_url_and_hidden_in_a_dry_run(run: Run, uri: str) -> None:
+    result = run("copy", "create", "shop", SOURCE, f"iceberg:///lake?uri={uri}", "--dry-run")
+    assert (result.code, "${env:" in result.err, "sesame" in result.out + result.err) == (2, True, False)
+    _, sink = planned(run, SOURCE, "iceberg:///lake", "--target-set", f"iceberg.catalog.uri={uri}")
+    assert sink["iceberg.catalog.uri"] == "[hidden]"
+
+
+@pytest.mark.parametrize("uri", ["postgresql://u@h:5432/db", "postgresql://u:${env:PW}@h/db", "abfs://a@b/c"])
+def test_a_value_may_name_a_user_or_the_place_of_a_password(run: Run, uri: str) -> None:
+    assert planned(run, SOURCE, f"iceberg:///lake?uri={uri}")[1]["iceberg.catalog.uri"] == uri
+
+
 def test_no_two_copies_share_a_slot_or_a_topic(run: Run) -> None:
     first, second = (planned(run, SOURCE, TARGET)[0] for _ in range(2))
     own = {"slot.name", "publication.name", "transforms.mark.replacement"}
