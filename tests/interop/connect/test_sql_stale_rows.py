@@ -365,3 +365,15 @@ def test_memory_does_not_grow_with_the_table(copy, monkeypatch):
             tracemalloc.stop()
     assert len(copy.ids()) == 3000
     assert large - small < 100_000
+
+
+@pytest.mark.parametrize("copy", ["mariadb"], indirect=True)
+def test_the_checks_for_a_copy_ask_for_the_permission_to_drop_tables_of_keys(copy):
+    db, others = copy.db, "CREATE, SELECT, INSERT, UPDATE, DELETE, ALTER, CREATE TEMPORARY TABLES"
+    db.sql(f"CREATE USER writer@'127.0.0.1' IDENTIFIED BY '{db.password}'")
+    db.sql(f"GRANT {others} ON {db.name}.* TO writer@'127.0.0.1'")
+    with copy.driver({"connection.user": "writer"}) as driver:
+        remedies = [it.rpartition(": ")[2] for it in driver.task.lacks_for_copy()]
+        assert remedies == [f"GRANT DROP ON `{db.name}`.* TO `writer`@`127.0.0.1`"]
+        db.sql(*remedies)
+        assert driver.task.lacks_for_copy() == []

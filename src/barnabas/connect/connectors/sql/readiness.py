@@ -26,11 +26,12 @@ _PROBES: Final = {
     "UPDATE": f"UPDATE {_NO_TABLE} SET a = 1 WHERE false",
     "DELETE": f"DELETE FROM {_NO_TABLE} WHERE false",
     "ALTER": f"ALTER TABLE {_NO_TABLE} ADD a int, ADD a int",
+    "DROP": f"DROP TABLE {_NO_TABLE}",
     "CREATE TEMPORARY TABLES": f"CREATE TEMPORARY TABLE {_NO_TABLE} (a int, a int)",
 }
 """Each fails, but MariaDB checks the permission first. Its catalog would not show what a role gives."""
 _DENIED: Final = (1044, 1142)
-_PERMITTED: Final = (1060, 1146)
+_PERMITTED: Final = (1051, 1060, 1146)
 """The column is there twice, or the table is missing."""
 
 
