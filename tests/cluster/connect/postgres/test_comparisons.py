@@ -106,6 +106,17 @@ def test_a_restore_to_before_a_repair_gets_another_and_loses_no_row(site, tmp_pa
     assert site.copy.sql("SELECT id FROM deleted") == []
 
 
+@pytest.mark.parametrize("site", [OFTEN], indirect=True)
+def test_the_rows_that_a_sink_keeps_at_a_truncation_are_no_difference(site):
+    copied(site, 3, {"skipped.operations": "none"}, ONE_TASK | {"truncate.enabled": "false"})
+    site.postgres.sql("TRUNCATE t; INSERT INTO t VALUES (4, 0)")
+    site.wait_for_rows(range(1, 5))
+    since = time.time() * 1000
+    eventually(lambda: equal_at(site) > since + 2000, "the table is found equal in later turns", pause=0.1)
+    site.wait_for("in sync")
+    assert site.copy.sql("SELECT id FROM t ORDER BY id") == [(1,), (2,), (3,), (4,)]
+
+
 def test_added_partitions_bring_no_old_value_back(site):
     copied(site, 300)
     since = equal_at(site)
