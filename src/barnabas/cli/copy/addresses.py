@@ -81,8 +81,8 @@ def parse(side: Side, url: str) -> Address:
         raise UsageError(f"other users can see a command's arguments: put the password in {password_variable(side)}")
     if any(map(has_password, options.values())):
         raise UsageError(
-            "other users can see a command's arguments: in an option, write ${env:NAME} for the password, "
-            "and give the worker that variable"
+            "other users can see a command's arguments: in an option, write a placeholder for the password "
+            "that the worker can fill, such as ${env:DB_PASSWORD}"
         )
     path = unquote(parts.path)
     if kind in _ON_DISK:
