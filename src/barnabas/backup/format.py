@@ -19,6 +19,7 @@ from typing import Final, TypeVar
 import msgspec
 import xxhash
 from msgspec import Struct
+from msgspec.structs import replace
 
 from barnabas.protocol import acls
 from barnabas.protocol.types import Buffer
@@ -161,6 +162,11 @@ class Point(Struct, frozen=True, kw_only=True):
     quotas: tuple[Quota, ...] = ()
     missing: tuple[Missing, ...] = ()
     metadata: Attachment | None = None
+    inexact: str = ""
+    """Why the point may not be one moment, as a clause. Empty if it has each transaction whole or not at all.
+
+    `decode_point` also sets it for the points of release 0.6, which lack the field.
+    """
 
 
 class PointSummary(Struct, frozen=True, kw_only=True):
@@ -201,6 +207,10 @@ class Catalog(Struct, frozen=True, kw_only=True):
 
 class _Versioned(Struct):
     format: int
+
+
+class _Judged(Struct):
+    inexact: str | None = None
 
 
 def manifest_name(number: int) -> str:
@@ -252,7 +262,16 @@ def decode_point(data: bytes) -> Point:
         text = gzip.decompress(data)
     except (OSError, EOFError, zlib.error) as error:
         raise FormatError(f"it is corrupt: {error}") from None
-    return _decode(text, Point)
+    point = _decode(text, Point)
+    if _decode(text, _Judged).inexact is None and _may_have_met_a_commit(point):
+        return replace(point, inexact="release 0.6 saved it while producers wrote, so it may have half a transaction")
+    return point
+
+
+def _may_have_met_a_commit(point: Point) -> bool:
+    """Only a commit during its run made a point of 0.6 inexact. The manifest shows no more than each last batch."""
+    batches = (each.last_batch for topic in point.topics for each in topic.partitions)
+    return any(it is not None and it.producer_id >= 0 and it.max_timestamp >= point.started_ms for it in batches)
 
 
 def _decode(text: bytes, kind: type[T]) -> T:
