@@ -127,6 +127,7 @@ def test_verify_names_a_corrupt_object_and_the_next_run_replaces_a_lost_one(save
     assert "has lost objects" in saved.run()["warnings"][0]
     assert saved.values("orders") == [b"a", b"b"]
     (tmp_path / "backup/backup.json").unlink()
+    shutil.rmtree(tmp_path / "backup/points")
     assert "but no backup.json" in saved.command("run").stderr
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 import trio
+import trio.testing
 from msgspec.structs import replace
 
 from barnabas.backup.saving import lock
@@ -49,3 +50,28 @@ async def test_a_write_whose_response_is_lost_does_not_cost_the_lock(store, auto
         await held.update(lambda catalog: replace(catalog, progress=1))
     catalog, _ = await store.catalog()
     assert (catalog.progress, catalog.lock) == (1, None)
+
+
+@pytest.mark.parametrize("carried_out", [False, True])
+@pytest.mark.parametrize("runs_before", [0, 1])
+async def test_a_passing_error_does_not_keep_a_run_from_its_lock(store, autojump_clock, runs_before, carried_out):
+    for _ in range(runs_before):
+        async with locked(store, ignore):
+            pass
+    store.bucket.fail_next("swap", error=Unavailable, carried_out=carried_out)
+    async with locked(store, ignore) as held:
+        assert (held.run, (await store.catalog())[0]) == (runs_before + 1, held.catalog)
+
+
+async def test_a_run_that_tries_again_does_not_take_the_lock_of_one_that_came_between(store, autojump_clock):
+    async def unlucky():
+        with pytest.raises(AnotherRun, match="has just begun"):
+            async with locked(store, ignore):
+                pass
+
+    store.bucket.fail_next("swap", error=Unavailable)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(unlucky)
+        await trio.testing.wait_all_tasks_blocked()
+        async with locked(store, ignore):
+            await trio.sleep(60)

@@ -27,3 +27,17 @@ async def test_a_place_without_a_backup_and_a_later_format_are_refused(tmp_path)
     (tmp_path / "backup.json").write_text('{"format": 2, "points": 7}')
     with pytest.raises(BucketFailed, match="it has format 2"):
         await open_store(str(tmp_path)).points()
+
+
+async def test_without_a_catalog_the_manifests_give_the_points_but_not_that_of_a_run_that_died(tmp_path):
+    store = open_store(str(tmp_path))
+    for number, runs in {1: [1], 2: [2], 3: [1, 3], 4: [1, 3, 4]}.items():  # run 3 has continued point 1
+        chunks = tuple(fmt.Chunk(0, 1, run, 0, 1, "") for run in runs)
+        topic = fmt.Topic(
+            name="t", id="", replication_factor=1, partitions=(fmt.Partition(start=0, end=1, chunks=chunks),)
+        )
+        point = fmt.Point(number=number, cluster_id="c", started_ms=1, finished_ms=2, topics=(topic,))
+        await store.bucket.put(fmt.manifest_name(number), fmt.encode_point(point))
+    await store.bucket.put(fmt.manifest_name(5), b"corrupt")
+    assert [each.number for each in await store.points()] == [1, 3, 4]
+    assert (await store.rebuilt_catalog()).last_run > 5

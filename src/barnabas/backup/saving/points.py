@@ -1,14 +1,18 @@
-"""Decides what a recovery point reuses from the previous run, and which points `--keep` deletes. Pure."""
+"""Decides what a recovery point reuses from the previous run, what it verifies, and what `--keep` deletes. Pure."""
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final
 
 from msgspec.structs import replace
 
-from barnabas.backup.format import Group, Partition, Point, PointSummary, Topic, chunk_name, run_of
-from barnabas.backup.saving.copying import NOT_SAVED, Cleaning
+from barnabas.backup.format import CHUNKS, Group, Partition, Point, PointSummary, Topic, chunk_name, run_of
+from barnabas.backup.saving.copying import NOT_SAVED, SMALL_BYTES, Cleaning
 from barnabas.topic_settings import default_of
+
+_LEAST_SHARE_BYTES: Final = 32 << 20
 
 
 def cleaning_of(*versions: Topic) -> Cleaning:
@@ -59,12 +63,13 @@ def summary_of(point: Point, host: str, added: int) -> PointSummary:
     )
 
 
-def kept(points: Sequence[PointSummary], keep_ms: int | None) -> tuple[PointSummary, ...]:
-    """The points of the last `keep_ms` before the newest, and the newest complete one."""
-    if keep_ms is None:
+def kept(points: Sequence[PointSummary], keep_ms: int | None, at_ms: int | None = None) -> tuple[PointSummary, ...]:
+    """The newest point, the newest complete one, and those of the last `keep_ms` before `at_ms` or the newest."""
+    if keep_ms is None or not points:
         return tuple(points)
     complete = next((each for each in reversed(points) if not each.missing), None)
-    return tuple(each for each in points if each is complete or each.finished_ms >= points[-1].finished_ms - keep_ms)
+    since = (points[-1].finished_ms if at_ms is None else at_ms) - keep_ms
+    return tuple(each for each in points if each is complete or each is points[-1] or each.finished_ms >= since)
 
 
 def deciding(points: Sequence[PointSummary]) -> Sequence[PointSummary]:
@@ -81,6 +86,35 @@ def chunk_names(point: Point) -> Iterator[str]:
     for topic in point.topics:
         for number, partition in enumerate(topic.partitions):
             yield from (chunk_name(topic.name, number, chunk) for chunk in partition.chunks)
+
+
+def is_whole(point: Point, sizes: Mapping[str, int]) -> bool:
+    """Whether `sizes` has all its chunks."""
+    return all(
+        sizes.get(chunk_name(topic.name, number, chunk)) == chunk.size
+        for topic in point.topics
+        for number, partition in enumerate(topic.partitions)
+        for chunk in partition.chunks
+    )
+
+
+def is_continued_by(point: Point, later: Point) -> bool:
+    """Whether `later` has only chunks of this point or of later runs, as `deciding` needs."""
+    return all((run_of(name) or 0) > point.number for name in set(chunk_names(later)).difference(chunk_names(point)))
+
+
+def all_chunks(names: Iterable[str]) -> Iterator[str]:
+    return (name for name in names if name.startswith(f"{CHUNKS}/"))
+
+
+def due_for_check(sizes: Mapping[str, int], run: int, within_runs: int) -> list[str]:
+    """The chunks that this run verifies. Any `within_runs` runs in a row verify all, and a small backup takes fewer.
+
+    The number of shares is a power of two. So a chunk keeps its turn when that number changes with the backup's size.
+    """
+    cost = sum(max(size, SMALL_BYTES) for size in sizes.values())
+    shares = 1 << (max(1, min(within_runs, cost // _LEAST_SHARE_BYTES)).bit_length() - 1)
+    return [name for name in sizes if zlib.crc32(name.encode()) % shares == run % shares]
 
 
 def garbage(names: Iterable[str], needed: set[str], last_run: int) -> list[str]:

@@ -11,7 +11,8 @@ from typing import Annotated
 import msgspec
 import typer
 
-from barnabas.backup.saving.run import OtherCluster, RunOptions, RunResult, run_backup
+from barnabas.backup.saving.base import OtherCluster
+from barnabas.backup.saving.run import RunOptions, RunResult, run_backup
 from barnabas.backup.saving.scheduled import run_scheduled
 from barnabas.backup.saving.settings import BackupSettings, parse_patterns, parse_settings
 from barnabas.backup.saving.verify import verify_backup

@@ -38,3 +38,7 @@ class Refused(BucketError):
 
 class Unavailable(BucketError):
     """The store failed or did not respond. It may have carried out a write, and it may still do so later."""
+
+
+class Full(Unavailable):
+    """The store's disk or quota has no room for a write."""

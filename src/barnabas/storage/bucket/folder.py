@@ -26,7 +26,7 @@ import xxhash
 
 from barnabas import system
 from barnabas.storage.bucket.bucket import OWN_FOLDER, PAGE, PIECE, Listed, Sink, Source, Stored, check_name, pieces_of
-from barnabas.storage.bucket.errors import Conflict, Missing, Refused, Unavailable
+from barnabas.storage.bucket.errors import BucketError, Conflict, Full, Missing, Refused, Unavailable
 
 _LOCKS: Final = 256
 _LOCK_WAIT: Final = 10.0
@@ -37,6 +37,10 @@ _RENAME_TRIES: Final = 20
 _UNCACHED_BYTES: Final = 4 * PIECE
 """Each write past the page cache waits for the disk, so it should be large."""
 _NOT_THERE: Final = (FileNotFoundError, NotADirectoryError, IsADirectoryError)
+_BY_ERRNO: Final[dict[int | None, type[BucketError]]] = {
+    **dict.fromkeys((errno.EACCES, errno.EPERM, errno.EROFS), Refused),
+    **dict.fromkeys((errno.ENOSPC, errno.EDQUOT), Full),
+}
 
 
 class FolderBucket:
@@ -130,8 +134,7 @@ class FolderBucket:
                 raise Unavailable(self.url, name, f"the folder has lost its {OWN_FOLDER} folder: is it still mounted?")
             yield
         except OSError as error:
-            kind = Refused if error.errno in (errno.EACCES, errno.EPERM, errno.EROFS) else Unavailable
-            raise kind(self.url, name, error.strerror or str(error)) from None
+            raise _BY_ERRNO.get(error.errno, Unavailable)(self.url, name, error.strerror or str(error)) from None
 
     def _read(self, name: str) -> bytes | None:
         try:
