@@ -1,4 +1,4 @@
-"""A file that holds room for the catalog. On a full disk, a run could otherwise neither lock nor remove a point."""
+"""An object that holds room for the catalog. In a full store, a run could otherwise neither lock nor remove a point."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Final
 
 from barnabas.backup.format import CATALOG, Catalog, encode_catalog
 from barnabas.backup.store import Store
-from barnabas.storage.bucket.errors import Full, Missing
+from barnabas.storage.bucket.errors import Full, Missing, Refused
 
 RESERVE: Final = "reserve"
 _MARGIN: Final = 32 << 10
@@ -25,13 +25,12 @@ async def swap_catalog(store: Store, catalog: Catalog, version: str | None) -> s
 
 
 async def fill_reserve(store: Store, catalog: Catalog) -> None:
-    """Only a folder needs one. Its bytes are random, because a file system may compress."""
-    if store.url.startswith("file://"):
-        least = len(encode_catalog(catalog)) + _MARGIN
-        with suppress(Missing):
-            if await store.bucket.get_range(RESERVE, least, 1):
-                return
-        try:
-            await store.bucket.put(RESERVE, os.urandom(2 * least))  # the catalog may grow for a long time
-        except Full:
-            await store.bucket.put(RESERVE, os.urandom(least + 1))
+    """Its bytes are random, because a file system may compress."""
+    least = len(encode_catalog(catalog)) + _MARGIN
+    with suppress(Missing, Refused):  # a lifecycle rule may have moved it to an archive
+        if await store.bucket.get_range(RESERVE, least, 1):
+            return
+    try:
+        await store.bucket.put(RESERVE, os.urandom(2 * least))  # the catalog may grow for a long time
+    except Full:
+        await store.bucket.put(RESERVE, os.urandom(least + 1))

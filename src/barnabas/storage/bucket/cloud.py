@@ -18,7 +18,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import timedelta
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Final, TypeAlias, TypeVar
 
 from obstore.store import AzureStore, GCSStore, S3Store
@@ -51,8 +51,13 @@ _COPY_SECONDS: Final = 600.0
 _BUSY_PAUSES: Final = (0.5, 1.0, 2.0)
 """Google allows one write a second to each name."""
 _TOO_MANY_REQUESTS: Final = 429
+_BUSY_WITH_THE_NAME: Final = 409
+_NOT_IMPLEMENTED: Final = 501
 _BEYOND_THE_END: Final = 416
 _GOOGLE_KEY_FILES: Final = ("GOOGLE_SERVICE_ACCOUNT", "GOOGLE_SERVICE_ACCOUNT_PATH")
+_NO_CERTIFICATES: Final = (
+    "this machine has no CA certificates: install the package ca-certificates, or set SSL_CERT_FILE"
+)
 _PANIC: Final = "obstore cannot make the request: look for a line break or a quote in the keys, region and endpoint"
 
 
@@ -71,12 +76,12 @@ class CloudBucket:
         self.url = location.url.rstrip("/")
 
     def put(self, name: str, data: bytes) -> None:
-        self._ask(name, lambda: self._store.put(check_name(name), data, use_multipart=False))
+        self._write(name, lambda: self._store.put(check_name(name), data, use_multipart=False))
 
     def put_file(self, name: str, source: Source, size: int) -> None:
-        pieces = pieces_of(source, size, self.url, check_name(name))
+        check_name(name)
         parts: dict[str, Any] = {"use_multipart": size > _PART, "chunk_size": _PART, "max_concurrency": _PARTS_AT_ONCE}
-        self._ask(name, lambda: self._store.put(name, pieces, **parts))
+        self._write(name, lambda: self._store.put(name, pieces_of(source, size, self.url, name), **parts))
 
     def swap(self, name: str, data: bytes, version: str | None) -> str:
         check_name(name)
@@ -183,11 +188,20 @@ class CloudBucket:
         backoff = {"init_backoff": timedelta(seconds=0.1), "max_backoff": timedelta(seconds=2), "base": 3}
         retry = {"max_retries": retries, "retry_timeout": timedelta(seconds=_SILENCE), "backoff": backoff}
         bucket, _, prefix = self._location.path.partition("/")
-        with contextlib.suppress(*OF_LIBRARY, ValueError):  # its text may quote a key
+        try:
             return _STORES[scheme](
                 bucket, prefix=prefix or None, config=config, client_options=client, retry_config=retry, **keys
             )
-        raise Refused(self.url, "", "the store's options are incomplete, or a key is malformed")
+        except (*OF_LIBRARY, ValueError) as error:
+            lacks_certificates = "No CA certificates" in str(error)
+        reason = _NO_CERTIFICATES if lacks_certificates else "the store's options are incomplete, or a key is malformed"
+        raise Refused(self.url, "", reason)  # out here, because the library's text may quote a key
+
+    def _write(self, name: str, request: Callable[[], object]) -> None:
+        """S3 asks for another try after its 409, and obstore makes none. Azure's 409 is final."""
+        self._ask(
+            name, partial(_again_after, _BUSY_WITH_THE_NAME, request) if self._location.scheme == "s3" else request
+        )
 
     def _ask(self, name: str, request: Callable[[], T], *, reads: bool = False) -> T:
         try:
@@ -233,14 +247,13 @@ class CloudBucket:
             return _version(result["e_tag"], result["version"])
 
         def put() -> str:
-            for pause in _BUSY_PAUSES:
-                try:
-                    return put_once()
-                except OF_LIBRARY as error:
-                    if StoreResponse.of(error).status != _TOO_MANY_REQUESTS:
-                        raise
-                time.sleep(pause)
-            return put_once()
+            try:
+                return _again_after(_TOO_MANY_REQUESTS, put_once)
+            except OF_LIBRARY as error:
+                if (response := StoreResponse.of(error)).status != _NOT_IMPLEMENTED:
+                    raise
+            reason = "the store has no conditional writes, which keep two writers apart: use another store, or a folder"
+            raise Refused(self.url, "", f"{reason} ({response})")
 
         return self._ask(name, put)
 
@@ -261,6 +274,18 @@ class CloudBucket:
         finally:
             with contextlib.suppress(BucketError):  # uploads must go on if only deletions fail
                 self._delete([name])
+
+
+def _again_after(status: int, request: Callable[[], T]) -> T:
+    """For a status which says that the store is busy, and has not carried out the request."""
+    for pause in _BUSY_PAUSES:
+        try:
+            return request()
+        except OF_LIBRARY as error:
+            if StoreResponse.of(error).status != status:
+                raise
+        time.sleep(pause)
+    return request()
 
 
 def _prefix(folder: str) -> str | None:

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from obstore import exceptions
 
-from barnabas.storage.bucket.errors import BucketError, Conflict, Missing, Refused, Unavailable
+from barnabas.storage.bucket.errors import BucketError, Conflict, Full, Missing, Refused, Unavailable
 
 OF_LIBRARY: Final = (exceptions.BaseError, FileNotFoundError, NotImplementedError)
 
@@ -31,6 +31,8 @@ _LASTING: Final = (
     (r"KMS\.(?!Throttling)|CloudKms", "the store cannot use the key that encrypts the bucket"),
 )
 """Codes whose status would suggest wrong keys, another writer, or a failure that passes."""
+_NO_ROOM: Final = ("QuotaExceeded", "XMinioAdminBucketQuotaExceeded", "XMinioStorageFull")
+_INSUFFICIENT_STORAGE: Final = 507
 _WANTS_CHECKSUM: Final = re.compile("Content-MD5|x-amz-checksum", re.IGNORECASE)
 _NO_OBJECT: Final = ("NoSuchKey", "BlobNotFound", "CannotVerifyCopySource")
 _WITHOUT_CODE: Final = re.compile("performing HEAD|delete request failed for key")
@@ -72,7 +74,8 @@ def is_panic(error: BaseException) -> bool:
 def _lasting_reason(error: Exception, response: StoreResponse) -> str | None:
     if response.status == 400 and response.code in ("InvalidRequest", "") and _WANTS_CHECKSUM.search(str(error)):
         return (
-            "the store demands checksums, as Object Lock does. On brokers, set barnabas.remote.storage.checksum=sha256"
+            "the store demands checksums, as Object Lock does. Give the bucket the option checksum=sha256: "
+            "with --bucket-option, as backup.bucket.checksum, or on brokers as barnabas.remote.storage.checksum"
         )
     return next((reason for codes, reason in _LASTING if re.match(codes, response.code)), None)
 
@@ -82,6 +85,8 @@ def our_error(error: Exception, url: str, name: str, *, reads: bool) -> BucketEr
     response = StoreResponse.of(error)
     if reason := _lasting_reason(error, response):
         return Refused(url, name, f"{reason} ({response})")
+    if response.code in _NO_ROOM or response.status == _INSUFFICIENT_STORAGE:
+        return Full(url, name, f"the store has no room ({response})")
     # A proxy that has lost its store answers 404 too, but without a code. Responses to HEAD and in batches have none.
     is_from_store = response.code in _NO_OBJECT or _WITHOUT_CODE.search(str(error))
     if isinstance(error, FileNotFoundError) and reads and is_from_store:

@@ -7,6 +7,7 @@ does. It refuses the deletions of S3 and Azure, which must not keep a swap from 
 import base64
 import hashlib
 import json
+import sys
 import threading
 import traceback
 from datetime import timedelta
@@ -16,7 +17,7 @@ import obstore
 import pytest
 
 from barnabas.storage.bucket import cloud
-from barnabas.storage.bucket.errors import Conflict, Missing, Refused, Unavailable
+from barnabas.storage.bucket.errors import Conflict, Full, Missing, Refused, Unavailable
 from barnabas.storage.bucket.location import BucketLocation, LocationError
 from barnabas.storage.bucket.opening import open_bucket
 
@@ -196,7 +197,7 @@ def test_a_store_that_ignores_a_condition_gets_no_swap(server, header):
     ("scheme", "status", "code", "reason"),
     [
         ("s3", 403, "AccessDenied", "refuses the keys"),
-        ("s3", 400, "InvalidRequest", "checksum=sha256"),
+        ("s3", 400, "InvalidRequest", "option checksum=sha256"),
         ("s3", 400, "KMS.DisabledException", "the key that encrypts"),
         ("gs", 403, "RetentionPolicyNotMet", "retention policy"),
         ("gs", 403, "ObjectUnderActiveHold", "a hold"),
@@ -296,3 +297,41 @@ def test_a_malformed_key_is_refused_without_being_shown(server):
     with pytest.raises(Refused, match="a key is malformed") as caught:
         open_bucket(BucketLocation("gs://records", options)).get("head")
     assert SECRET not in "".join(traceback.format_exception(caught.value))
+
+
+def test_s3s_409_costs_no_upload(server):
+    bucket = bucket_of(server)
+    for upload in (lambda: bucket.put("a", b"1"), lambda: bucket.put_file("a", Digit(), 1)):
+        server.objects.clear()
+        server.planned.append((409, "OperationAborted", False))
+        upload()
+        assert bucket.get("a").data == b"1"
+
+
+class Digit:
+    def read(self, position, size):
+        return memoryview(b"1")[position : position + size]
+
+
+@pytest.mark.parametrize(
+    ("status", "code"), [(403, "QuotaExceeded"), (400, "XMinioAdminBucketQuotaExceeded"), (507, "X")]
+)
+def test_a_full_store_is_told_from_wrong_keys(server, status, code):
+    server.planned += [(status, code, False)] * 2
+    with pytest.raises(Full, match="no room"):
+        bucket_of(server).put("a", b"1")
+
+
+def test_a_store_without_conditional_writes_is_named_as_such(server):
+    server.planned += [(200, "", True), (501, "NotImplemented", False)]
+    with pytest.raises(Refused, match=r"has no conditional writes.*HTTP 501"):
+        bucket_of(server).swap("head", b"1", None)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems keep their certificates elsewhere")
+def test_missing_ca_certificates_are_not_taken_for_a_wrong_key(server, monkeypatch, tmp_path):
+    (tmp_path / "none.pem").touch()
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "none.pem"))
+    monkeypatch.setenv("SSL_CERT_DIR", str(tmp_path))
+    with pytest.raises(Refused, match="ca-certificates"):
+        bucket_of(server).get("head")
