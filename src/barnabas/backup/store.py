@@ -49,10 +49,18 @@ def _reading() -> Iterator[None]:
 
 
 def as_url(place: str) -> str:
-    """The URL of a bucket as it is, or that of a folder."""
+    """The URL of a bucket as it is, or that of a folder. Raises InvalidInput."""
     if not place:
         raise InvalidInput("the backup's URL is empty: name a folder, or a bucket as in s3://bucket/prefix")
-    return place if "://" in place else "file://" + quote(os.path.abspath(place))
+    if "://" in place:
+        return place
+    path = os.path.expanduser(place)
+    if ":" in path.partition("/")[0] or path.startswith("~"):  # not quoted, because it may have a password
+        raise InvalidInput(
+            "the backup's URL is neither a bucket, as in s3://bucket/prefix, nor a folder on this machine. "
+            "Mount another machine's folder first. If you do mean a folder with this name, put ./ before it"
+        )
+    return "file://" + quote(os.path.abspath(path))
 
 
 def open_store(place: str, options: Mapping[str, str] | None = None) -> Store:

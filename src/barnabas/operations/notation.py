@@ -20,6 +20,9 @@ _SIMPLE: Final = re.compile(
 )
 _ISO: Final = re.compile(r"P(?:(?P<d>\d+)D)?(?:T(?:(?P<h>\d+)H)?(?:(?P<m>\d+)M)?(?:(?P<s>\d+(?:\.\d+)?)S)?)?")
 _SECONDS: Final[Mapping[str, int]] = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+_CALENDAR: Final = re.compile(r"(?:(?P<y>\d{1,9})y)?(?:(?P<mo>\d{1,9})mo)?(?:(?P<w>\d{1,9})w)?(?P<rest>.*)", re.DOTALL)
+_DAYS: Final[Mapping[str, int]] = {"y": 366, "mo": 31, "w": 7}
+_MONTHS_OR_MINUTES: Final = re.compile(r"[0-9ymowd]*\dm")
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _ZONE: Final = re.compile(r" ?(?:UTC|Z|([+-]\d\d:\d\d))$")
 _MISREAD: Final = re.compile(r"\d{9,}|\d{4}-?\d\d-?\d\d(?:[+-]|\D\d\d(?::?\d\d)?[.,]).*")
@@ -44,6 +47,22 @@ def parse_duration(text: str, option: str) -> int:
     if parts is None:
         raise InvalidInput(f"{option} {text!r} is not a duration such as 15m, 6h or PT1H30M")
     return int(sum(float(parts[unit] or 0) * _SECONDS[unit] for unit in "dhms") * 1000) + int(parts.get("ms") or 0)
+
+
+def parse_age(text: str, option: str) -> int:
+    """A duration beyond which data is deleted. It also takes `30min`, `2w`, `6mo` and `1y`, and refuses `6m`.
+
+    Months and years are the longest that the calendar has, so nothing goes too early.
+    """
+    found = _CALENDAR.fullmatch(text)
+    if found is not None and text and not _MONTHS_OR_MINUTES.fullmatch(text):
+        rest = found["rest"].replace("min", "m") or "0s"
+        if is_duration(rest):
+            days = sum(int(found[unit] or 0) * length for unit, length in _DAYS.items())
+            return days * _SECONDS["d"] * 1000 + parse_duration(rest, option)
+    if _MONTHS_OR_MINUTES.fullmatch(text):
+        raise InvalidInput(f"{option} {text!r} may mean months or minutes: write mo or min, as in 6mo or 30min")
+    raise InvalidInput(f"{option} {text!r} is not a duration such as 30min, 6h, 30d, 2w, 6mo or 1y")
 
 
 def _parts(text: str) -> Mapping[str, str | None] | None:

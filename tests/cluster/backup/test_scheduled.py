@@ -123,9 +123,33 @@ def test_the_second_host_does_not_fail(site, monkeypatch):
     during = trio.run(beside_another_run)
     assert (during.returncode, "Nothing to do" in during.stderr, site.run().returncode) == (0, True, 0)
     monkeypatch.setattr(socket, "gethostname", lambda: "second")
+    monkeypatch.setenv("TRIGGER_UNIT", "barnabas-backup.timer")
     after = site.run()
     assert (after.returncode, "has just taken the backup" in after.stderr) == (0, True)
     assert (len(trio.run(site.saved.store.points)), site.findings()) == (1, [])
+    monkeypatch.delenv("TRIGGER_UNIT")
+    assert site.run().stdout.startswith("Saved point"), "a person has started this run"
+
+
+def test_the_timer_repairs_a_chunk_and_tells_the_doctor_of_one_that_it_cannot(site, tmp_path, monkeypatch):
+    def spoil_and_run():
+        [chunk] = tmp_path.glob("backup/chunks/orders/0/*")
+        chunk.write_bytes(chunk.read_bytes()[:-1] + b"!")
+        return site.run()
+
+    site.write()
+    site.run()
+    assert (spoil_and_run().returncode, site.saved.command("verify").returncode, site.findings()) == (0, 0, [])
+    site.admin.delete_records({("orders", 0): 1})
+    with monkeypatch.context() as patch:
+        patch.setattr(socket, "gethostname", lambda: "second")
+        assert spoil_and_run().returncode == 1
+    monkeypatch.setenv("TRIGGER_UNIT", "barnabas-backup.timer")
+    assert "has just taken" in site.run().stderr
+    monkeypatch.delenv("TRIGGER_UNIT")
+    [(check, problem)] = site.findings()
+    assert (check, "earlier points lack records of orders-0" in problem) == ("backup-failed", True)
+    assert (site.run().returncode, site.findings()) == (0, [])
 
 
 def test_a_rebuilt_cluster_does_not_make_an_empty_point_the_newest(site):

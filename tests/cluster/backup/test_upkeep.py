@@ -209,3 +209,13 @@ def test_the_points_outlive_their_catalog(site):
     assert site.run().point.number > 2
     assert [len(site.saved.values("orders", index=index)) for index in range(3)] == [1, 2, 3]
     assert (len(site.chunks()), site.is_sound()) == (3, True)
+
+
+def test_the_options_are_read_like_the_settings(site):
+    for topic in ("cards", "patients"):
+        site.barnabas.create_topic(topic)
+    done = site.saved.run("--exclude-topics", "cards,patients", "--exclude-topics", "crads", "--keep", "forever")
+    assert [topic.name for topic in site.saved.point().topics] == ["orders"]
+    assert done["warnings"] == ["'crads' excludes nothing: it matches the whole name of no topic that this user sees"]
+    refused = site.saved.command("run", "--keep", "6m")
+    assert (refused.returncode, "6mo" in refused.stderr, site.points()) == (2, True, [1])

@@ -46,3 +46,41 @@ def test_each_setting_takes_effect_beside_those_of_a_client():
     settings = parse_settings({"client.id": "c"} | {f"backup.{name}": value for name, value in own.items()})
     assert (settings.keep_ms, settings.interval_ms, settings.bucket_options) == (None, 7_200_000, {"region": "x"})
     assert [name for name in ("a-1", "b", "c", "") if settings.excluded.fullmatch(name)] == ["a-1", "b"]
+
+
+@pytest.mark.parametrize("text", ["6m", "24m", "1y6m", "6M", "P6M", "6 months"])
+def test_what_may_mean_months_is_never_read_as_minutes(text):
+    with pytest.raises(InvalidInput, match=r"backup\.keep.*6mo"):
+        parse_settings({"backup.url": "/mnt/backup", "backup.keep": text})
+
+
+@pytest.mark.parametrize(
+    ("text", "minutes"),
+    [
+        ("6min", 6),
+        ("1h30m", 90),
+        ("PT6M", 6),
+        ("2w", 14 * 1440),
+        ("6mo", 186 * 1440),
+        ("1y1mo1d", 398 * 1440),
+        ("0ms", 0),
+    ],
+)
+def test_points_stay_at_least_as_long_as_the_calendar_says(text, minutes):
+    assert parse_settings({"backup.url": "/mnt/backup", "backup.keep": text}).keep_ms == minutes * 60_000
+
+
+def test_a_comma_inside_a_regular_expression_does_not_end_it():
+    excluded = parse_settings({"backup.url": "/b", "backup.exclude.topics": "a{1,2},[b,c]"}).excluded
+    assert [name for name in ("a", "aa", "aaa", "c") if excluded.fullmatch(name)] == ["a", "aa", "c"]
+
+
+def test_a_shells_wildcard_is_not_taken_for_a_regular_expression():
+    with pytest.raises(InvalidInput, match=r"write 'logs-\.\*'"):
+        parse_settings({"backup.url": "/b", "backup.exclude.topics": "logs-*"})
+
+
+@pytest.mark.parametrize(("given", "runs"), [({}, 168), ({"verify.within": "never"}, None), ({"interval": "30d"}, 1)])
+def test_the_timer_verifies_everything_within_a_week(given, runs):
+    values = {f"backup.{name}": value for name, value in {"url": "/b", **given}.items()}
+    assert parse_settings(values).verify_within_runs == runs

@@ -3,7 +3,7 @@
 import pytest
 
 from barnabas.backup import format as fmt
-from barnabas.backup.store import open_store
+from barnabas.backup.store import as_url, open_store
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.tier.access import BucketFailed
 from barnabas.protocol.acls import Acl, AclOperation, AclResource
@@ -41,3 +41,22 @@ async def test_without_a_catalog_the_manifests_give_the_points_but_not_that_of_a
     await store.bucket.put(fmt.manifest_name(5), b"corrupt")
     assert [each.number for each in await store.points()] == [1, 3, 4]
     assert (await store.rebuilt_catalog()).last_run > 5
+
+
+@pytest.mark.parametrize(
+    "place", ["s3:bucket/shop", "s3:/bucket", "nas:/backup", "anna:hush@nas:backup", "~nobody-here/x"]
+)
+def test_a_remote_place_does_not_become_a_local_folder(place):
+    with pytest.raises(InvalidInput, match=r"s3://bucket/prefix") as raised:
+        as_url(place)
+    assert "hush" not in str(raised.value)
+
+
+def test_a_folder_may_have_a_colon_or_be_in_the_home_folder(monkeypatch):
+    monkeypatch.setenv("HOME", "/home/anna")
+    monkeypatch.chdir("/")
+    assert [as_url(it) for it in ("./a:b", "a/09:00", "~/a")] == [
+        "file:///a%3Ab",
+        "file:///a/09%3A00",
+        "file:///home/anna/a",
+    ]

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import socket
 from contextlib import suppress
+from typing import Final
 
+from barnabas.backup.saving.exclusions import name_idle_patterns
 from barnabas.backup.saving.lock import AnotherRun, now_ms
 from barnabas.backup.saving.run import RunOptions, RunResult, run_backup
 from barnabas.backup.saving.settings import BackupSettings
@@ -16,16 +19,19 @@ from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report
 from barnabas.operations.wording import listed
 
+_TOGETHER_MS: Final = 120_000
+"""The hosts' timers fire in the same minute."""
+
 
 async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, *, is_full: bool) -> RunResult | None:
-    """None if another host is taking this backup, or has just taken it."""
+    """None if another host is taking this backup, or has just taken it for the same turn of the timers."""
     host = socket.gethostname()
 
     async def tell(error: str | None) -> None:
         await write_outcome(admin, Outcome(now_ms(), host, settings.interval_ms, error))
 
     last = (await read_status(admin)).success
-    if not is_full and last is not None and last.host != host and 0 <= 2 * (now_ms() - last.time_ms) < last.interval_ms:
+    if not is_full and last is not None and last.host != host and _is_same_turn(last):
         report(Notice(f"{last.host} has just taken the backup.", is_warning=False))
         return None
     options = RunOptions(
@@ -34,8 +40,10 @@ async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, 
         metadata_dir=settings.metadata_dir,
         is_full=is_full,
         may_be_rebuilt=last is None,  # hosts that were installed again from the same files have the old cluster id
+        verify_within_runs=settings.verify_within_runs,
     )
     try:
+        await name_idle_patterns(admin, settings.exclusions, report)
         result = await run_backup(admin, open_store(settings.url, settings.bucket_options), options, report)
     except (OperationError, ClientError) as error:
         if isinstance(error, AnotherRun) and not is_full:
@@ -44,5 +52,14 @@ async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, 
         with suppress(ClientError):  # the first error matters, and the doctor will find the backup overdue
             await tell(str(error))
         raise
-    await tell(f"point {result.point.number} lacks {listed(result.missing, most=3)}" if result.missing else None)
+    lacks = [f"point {result.point.number} lacks {listed(result.missing, most=3)}"] if result.missing else []
+    if not lacks:
+        await tell(None)  # also before a failure, or the next host would run at once and hide that from the doctor
+    if problems := [*lacks, *result.spoilt[:3]]:
+        await tell("; ".join(problems))
     return result
+
+
+def _is_same_turn(last: Outcome) -> bool:
+    """systemd sets TRIGGER_UNIT if a timer starts the unit. A person who starts it wants a point of this moment."""
+    return "TRIGGER_UNIT" in os.environ and 0 <= now_ms() - last.time_ms < min(_TOGETHER_MS, last.interval_ms / 2)

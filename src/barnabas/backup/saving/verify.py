@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from barnabas.backup.format import Chunk, Point, chunk_name, metadata_name
+from barnabas.backup.format import CATALOG, Chunk, Point, chunk_name, metadata_name
 from barnabas.backup.saving.logs import AT_ONCE
 from barnabas.backup.store import Store
-from barnabas.operations.events import Progress, Report, ignore
+from barnabas.operations.events import Notice, Progress, Report, ignore
 from barnabas.operations.tier.access import BucketFailed, for_all
 from barnabas.protocol.records.batch import CorruptRecords, iter_batches
 
@@ -36,6 +36,8 @@ class Verified:
 async def verify_backup(store: Store, report: Report = ignore) -> Verified:
     """A run may go on meanwhile. The points that it removes do not count."""
     numbers = [each.number for each in await store.points()]
+    if await store.catalog() is None:
+        report(Notice(f"{store.url} has lost its {CATALOG}. The next run writes it again from the points' manifests."))
     spoilt: defaultdict[str, list[int]] = defaultdict(list)
     users: dict[tuple[str, int, Chunk], int] = {}  # each chunk's points, as one bit for each of `numbers`
     for index, number in enumerate(numbers):

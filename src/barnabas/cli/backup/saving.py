@@ -12,9 +12,10 @@ import msgspec
 import typer
 
 from barnabas.backup.saving.base import OtherCluster
+from barnabas.backup.saving.exclusions import name_idle_patterns
 from barnabas.backup.saving.run import RunOptions, RunResult, run_backup
 from barnabas.backup.saving.scheduled import run_scheduled
-from barnabas.backup.saving.settings import BackupSettings, parse_patterns, parse_settings
+from barnabas.backup.saving.settings import BackupSettings, any_of, parse_keep, parse_patterns, parse_settings
 from barnabas.backup.saving.verify import verify_backup
 from barnabas.cli.arguments.options import AsJson
 from barnabas.cli.backup.options import Url, named_store
@@ -28,7 +29,6 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.cli.tier.buckets import BucketOptions
 from barnabas.client.admin import Admin
 from barnabas.operations.events import Event, Notice, Report
-from barnabas.operations.notation import parse_duration
 from barnabas.operations.wording import bytes_text, counted, listed
 from barnabas.runtime.settings.config_providers import ConfigProviders
 from barnabas.runtime.settings.properties import read_properties
@@ -39,10 +39,11 @@ Full = Annotated[bool, typer.Option("--full", help="Save all records again, also
 def run(
     url: Url,
     keep: Annotated[
-        str | None, typer.Option(metavar="DURATION", help="Remove the points that are older, as in 30d.")
+        str | None, typer.Option(metavar="DURATION", help="Remove the points that are older, as in 30d or 6mo.")
     ] = None,
     exclude_topics: Annotated[
-        list[str] | None, typer.Option(metavar="PATTERN", help="Leave out the topics that match. Can be repeated.")
+        list[str] | None,
+        typer.Option(metavar="PATTERN,...", help="Leave out the topics that match these regular expressions."),
     ] = None,
     full: Full = False,
     bucket_option: BucketOptions = None,
@@ -55,13 +56,16 @@ def run(
     The cluster keeps running, and may be Apache Kafka. Keep the backup private: it has the connectors' passwords.
     Exits with 1 if the point lacks anything, such as a topic that you may not read.
     """
-    options = RunOptions(
-        keep_ms=None if keep is None else parse_duration(keep, "--keep"),
-        excluded=parse_patterns(exclude_topics or [], "--exclude-topics"),
-        is_full=full,
-    )
+    patterns = parse_patterns(exclude_topics or [], "--exclude-topics")
+    keep_ms = None if keep is None else parse_keep(keep, "--keep")
+    options = RunOptions(keep_ms=keep_ms, excluded=any_of(patterns), is_full=full)
     store = named_store(url, bucket_option)
-    _save(access, lambda admin, report: run_backup(admin, store, options, report), as_json=as_json)
+
+    async def work(admin: Admin, report: Report) -> RunResult:
+        await name_idle_patterns(admin, patterns, report)
+        return await run_backup(admin, store, options, report)
+
+    _save(access, work, as_json=as_json)
 
 
 def scheduled(
@@ -71,7 +75,7 @@ def scheduled(
 ) -> None:
     """Add a point as FILE says, with the metadata backup, and record the outcome for `barnabas doctor`.
 
-    A timer runs this on the controllers' hosts. It does nothing if another host has just taken the backup.
+    A timer runs this on the controllers' hosts, and one of them takes the backup. Each run also verifies a share of it.
     """
     access, settings = read_settings(file)
     _save(access, lambda admin, report: run_scheduled(admin, settings, report, is_full=full), as_json=as_json)
@@ -114,10 +118,14 @@ def _save(access: Access, work: Callable[[Admin, Report], Awaitable[RunResult | 
         say(f"Saved point {result.point.number}: {counted(result.point.topics, 'topic')}, {sizes}.")
         if result.removed:
             say(f"Removed {counted(len(result.removed), 'old point')}.")
+    for text in () if result is None else result.spoilt:
+        say(f"barnabas: {text}", err=True)
     if result is not None and result.missing:
         for each in result.missing:
             say(f"barnabas: not saved: {each}", err=True)
         raise CommandError(f"point {result.point.number} is incomplete")
+    if result is not None and result.spoilt:
+        raise CommandError(f"point {result.point.number} is saved, but older points are corrupt")
 
 
 def verify(url: Url, bucket_option: BucketOptions = None, as_json: AsJson = False) -> None:

@@ -31,7 +31,7 @@ from barnabas.cli.topic.view import add_moves, fetch_topics, show_compared, show
 from barnabas.client.admin import TOPIC, Admin, CreatedTopic, NewTopic, TopicDescription
 from barnabas.client.errors import BrokerError
 from barnabas.operations.losses import deletes_at_once, later_losses, setting_losses, topic_losses
-from barnabas.operations.notation import parse_partitions
+from barnabas.operations.notation import parse_age, parse_partitions
 from barnabas.operations.replica_comparison import compare_replicas
 from barnabas.operations.trim import execute_trim, plan_trim
 from barnabas.protocol.errors import ErrorCode
@@ -181,7 +181,7 @@ def trim(
         ),
     ] = None,
     by_duration: Annotated[
-        str | None, typer.Option(metavar="DURATION", help="All records older than this: 90s, 15m, 6h, 7d, PT1H30M.")
+        str | None, typer.Option(metavar="DURATION", help="All records older than this: 15min, 6h, 7d, 6mo, PT1H30M.")
     ] = None,
     yes: Yes = False,
     as_json: AsJson = False,
@@ -191,7 +191,8 @@ def trim(
     """Permanently delete the oldest records of topics."""
     if to_latest + sum(each is not None for each in (to_offset, to_datetime, by_duration)) != 1:
         raise UsageError("which records? Give one of --to-latest, --to-offset, --to-datetime, --by-duration")
-    target = parse_target(latest=to_latest, offset=to_offset, datetime_text=to_datetime, duration_text=by_duration)
+    age = None if by_duration is None else f"{parse_age(by_duration, '--by-duration')}ms"
+    target = parse_target(latest=to_latest, offset=to_offset, datetime_text=to_datetime, duration_text=age)
     wanted = parse_partitions(topics, "TOPIC")
     trims = with_admin(access, lambda admin: plan_trim(admin, wanted, target))
     if will_ask(yes=yes):

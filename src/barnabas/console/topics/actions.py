@@ -16,7 +16,7 @@ from barnabas.console.records.firsts import first_records
 from barnabas.console.sweep.rows import TopicRow
 from barnabas.console.sweep.shared import sweep_of
 from barnabas.console.topics.pages import with_retries
-from barnabas.operations.notation import parse_duration, parse_partitions
+from barnabas.operations.notation import parse_age, parse_partitions
 from barnabas.operations.offset_resets import Target
 from barnabas.operations.trim import execute_trim, plan_trim
 from barnabas.operations.wording import bytes_text, counted, listed
@@ -139,7 +139,7 @@ def _trim_target(form: Form) -> tuple[Target, list[str]]:
         return Target(offset=form.number("value", least=0)), ["--to-offset", text]
     if kind == "time":
         return Target(form.time("value")), ["--to-datetime", form.time_for_command("value")]
-    return Target(max(int(time.time() * 1000) - parse_duration(text, "The age"), 0)), ["--by-duration", text]
+    return Target(max(int(time.time() * 1000) - parse_age(text, "The age"), 0)), ["--by-duration", text]
 
 
 async def _trim(visit: Visit, form: Form) -> Plan:

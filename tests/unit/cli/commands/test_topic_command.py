@@ -188,6 +188,11 @@ def test_trim_asks_at_a_terminal(run: Run, monkeypatch: pytest.MonkeyPatch) -> N
     assert admin.calls == [("trim", {("t", 1): 40}), ("trim", {})], "5 is before the logs' start"
 
 
+def test_trim_does_not_read_six_months_as_six_minutes(run: Run, admin: FakeAdmin) -> None:
+    result = run("topic", "trim", "t", "--by-duration", "6m", "--yes")
+    assert (result.code, admin.calls, "6mo" in result.err) == (2, [], True)
+
+
 def test_trim_needs_to_know_what_goes(run: Run, admin: FakeAdmin) -> None:
     for options in ([], ["--to-latest", "--to-offset", "4"]):
         result = run("topic", "trim", "t", *options)
