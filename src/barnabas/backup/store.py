@@ -26,7 +26,7 @@ from barnabas.backup.format import (
     manifest_name,
     run_of,
 )
-from barnabas.backup.saving.points import is_continued_by, summary_of
+from barnabas.backup.manifests import is_continued_by, summary_of
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.tier.access import BucketFailed, bucket_failures, open_bucket, sizes_in
 from barnabas.runtime.async_bucket import AsyncBucket

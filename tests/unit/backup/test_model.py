@@ -8,6 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from barnabas.backup.format import Chunk, Missing, Point, Topic, chunk_name
+from barnabas.backup.manifests import chunk_names, summary_of
 from barnabas.backup.saving import copying, points
 from barnabas.backup.saving.copying import NOT_SAVED, Bounds, PartitionCopy
 from barnabas.protocol.records.batch import iter_batches
@@ -119,7 +120,7 @@ class Backup:
         lacks = {"topics": (self.last,)} if is_whole else {"missing": (Missing("topic", "t", "offline"),)}
         point = Point(number=number, cluster_id="c", started_ms=log.now, finished_ms=log.now, **lacks)
         self.manifests[number] = point
-        self.catalog = points.kept((*self.catalog, points.summary_of(point, "", 0)), KEEP)
+        self.catalog = points.kept((*self.catalog, summary_of(point, "", 0)), KEEP)
         self.prune(names, replace(point, topics=(self.last,)))
 
     def copy(self, copy, number):
@@ -162,10 +163,10 @@ class Backup:
     def prune(self, names, progress):
         deciding = points.deciding(self.catalog)
         manifests = [progress, *(self.manifests[each.number] for each in deciding)]
-        needed = {name for each in manifests for name in points.chunk_names(each)}
+        needed = {name for each in manifests for name in chunk_names(each)}
         for name in points.garbage(names, needed, deciding[-1].number):
             del self.objects[name]
-        used = {name for each in self.catalog for name in points.chunk_names(self.manifests[each.number])}
+        used = {name for each in self.catalog for name in chunk_names(self.manifests[each.number])}
         assert used <= self.objects.keys(), "a point has lost a chunk"
         assert self.catalog[-1].number == progress.number, "the newest point is gone"
         had_complete = any(not each.missing for each in self.manifests.values())

@@ -48,21 +48,6 @@ def within_records(groups: Iterable[Group], topics: Iterable[Topic]) -> Iterator
             yield replace(group, offsets=offsets)
 
 
-def summary_of(point: Point, host: str, added: int) -> PointSummary:
-    return PointSummary(
-        number=point.number,
-        cluster_id=point.cluster_id,
-        started_ms=point.started_ms,
-        finished_ms=point.finished_ms,
-        host=host,
-        topics=len(point.topics),
-        size=sum(partition.size for topic in point.topics for partition in topic.partitions),
-        added=added,
-        missing=len(point.missing),
-        has_metadata=point.metadata is not None,
-    )
-
-
 def kept(points: Sequence[PointSummary], keep_ms: int | None, at_ms: int | None = None) -> tuple[PointSummary, ...]:
     """The newest point, the newest complete one, and those of the last `keep_ms` before `at_ms` or the newest."""
     if keep_ms is None or not points:
@@ -82,12 +67,6 @@ def deciding(points: Sequence[PointSummary]) -> Sequence[PointSummary]:
     return points[: complete[0] + 1] if len(complete) > 1 else points
 
 
-def chunk_names(point: Point) -> Iterator[str]:
-    for topic in point.topics:
-        for number, partition in enumerate(topic.partitions):
-            yield from (chunk_name(topic.name, number, chunk) for chunk in partition.chunks)
-
-
 def is_whole(point: Point, sizes: Mapping[str, int]) -> bool:
     """Whether `sizes` has all its chunks."""
     return all(
@@ -96,11 +75,6 @@ def is_whole(point: Point, sizes: Mapping[str, int]) -> bool:
         for number, partition in enumerate(topic.partitions)
         for chunk in partition.chunks
     )
-
-
-def is_continued_by(point: Point, later: Point) -> bool:
-    """Whether `later` has only chunks of this point or of later runs, as `deciding` needs."""
-    return all((run_of(name) or 0) > point.number for name in set(chunk_names(later)).difference(chunk_names(point)))
 
 
 def all_chunks(names: Iterable[str]) -> Iterator[str]:

@@ -12,6 +12,7 @@ from contextlib import asynccontextmanager, suppress
 from msgspec.structs import replace
 
 from barnabas.backup.format import PointSummary, manifest_name, metadata_name, progress_name, run_of
+from barnabas.backup.manifests import chunk_names
 from barnabas.backup.saving import points
 from barnabas.backup.saving.lock import LockedCatalog, now_ms
 from barnabas.backup.saving.reserve import fill_reserve
@@ -88,7 +89,7 @@ class Pruning:
             manifests.append(progress_name(catalog.progress))
         for name in manifests:
             try:
-                needed.update((name, *points.chunk_names(await self._store.manifest(name))))
+                needed.update((name, *chunk_names(await self._store.manifest(name))))
             except Lost:  # somebody may put it back, so its chunks stay until it expires
                 needed.update(points.all_chunks(self._names))
         old = points.garbage(self._names, needed, deciding[-1].number) if deciding else []

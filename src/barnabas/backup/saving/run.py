@@ -25,6 +25,7 @@ from msgspec.structs import replace
 
 from barnabas.backup import format as stored
 from barnabas.backup.format import Attachment, Group, Missing, Point, PointSummary, Topic
+from barnabas.backup.manifests import summary_of
 from barnabas.backup.saving import points
 from barnabas.backup.saving.base import last_topics, refuse_if_rebuilt
 from barnabas.backup.saving.lock import LockedCatalog, locked, now_ms
@@ -183,7 +184,7 @@ class _Run:
     async def _commit(self, point: Point, pruning: Pruning) -> PointSummary:
         """After an incomplete point the next run continues the progress, which also has the missing topics."""
         await self._put(stored.manifest_name(point.number), point)
-        summary = points.summary_of(point, socket.gethostname(), self._logs.added)
+        summary = summary_of(point, socket.gethostname(), self._logs.added)
         kept = await pruning.kept((*self._held.catalog.points, summary), point.finished_ms)
         progress = point.number if point.missing else None
         await self._held.update(lambda catalog: replace(catalog, points=kept, progress=progress))
