@@ -114,6 +114,7 @@ class ApiKey(IntEnum):
     READ_REPLICA = 20007
     ALTER_REPAIRS = 20008
     REPORT_LOST_RECORDS = 20009
+    HOLD_COMMITS = 20010
 
 
 class ApiVersions(NamedTuple):
@@ -234,5 +235,6 @@ API_VERSIONS: dict[int, ApiVersions] = {
     20007: ApiVersions(0, 0, 0, 0, False, ("broker",)),
     20008: ApiVersions(0, 0, 0, 0, False, ("broker",)),
     20009: ApiVersions(0, 0, 0, 0, False, ("broker",)),
+    20010: ApiVersions(0, 0, 0, 0, False, ("broker",)),
 }
 """By API key, for every API that has a valid version."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
@@ -23,9 +23,14 @@ class ShareStates(Protocol):
     """
 
     def initialize(
-        self, key: ShareKey, state_epoch: int, start_offset: int, then: Callable[[WireError | None], None]
+        self,
+        key: ShareKey,
+        state_epoch: int,
+        start_offset: int,
+        then: Callable[[WireError | None], None],
+        finished: Sequence[int] = (),
     ) -> None:
-        """Create the state, or replace it with an empty one. FENCED_STATE_EPOCH if the stored epoch is higher.
+        """Create the state, or replace it, with only these finished ranges. FENCED_STATE_EPOCH if its epoch is higher.
 
         A call with the stored epoch and NO_START_OFFSET counts as a repetition, and changes nothing.
         """
@@ -48,7 +53,9 @@ class ShareStates(Protocol):
         """Change the state. The errors are those of `read`, and FENCED_STATE_EPOCH if it was initialised again."""
         ...
 
-    def summarize(self, key: ShareKey, then: Callable[[StateSummary | WireError], None]) -> None:
+    def summarize(
+        self, key: ShareKey, then: Callable[[StateSummary | WireError], None], include_finished: bool = False
+    ) -> None:
         """Read the start offset and the epochs. This fences nobody."""
         ...
 

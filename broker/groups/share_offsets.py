@@ -6,10 +6,10 @@ module carries it out in between, one change of a group at a time.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 from weakref import WeakValueDictionary
 
 import msgspec
@@ -21,6 +21,7 @@ from barnabas.broker.groups.partition_ends import ends_of
 from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.responses import OnceWaiter
+from barnabas.replicated.share_state.finished import as_batches
 from barnabas.replicated.share_state.values import NO_COUNT, NO_START_OFFSET, ShareKey, StateSummary
 from barnabas.runtime.logging import get_logger
 
@@ -36,12 +37,15 @@ if TYPE_CHECKING:
     from barnabas.replicated.groups.share.groups import ShareGroups
     from barnabas.replicated.groups.share.state_changes import StateChange
 
+    _Finished: TypeAlias = Mapping[TopicIdPartition, Sequence[int]]
+
 log = get_logger(__name__)
 
 K = TypeVar("K")
 T = TypeVar("T")
 
 UNKNOWN_LAG: Final = -1
+_NONE_FINISHED: Final[_Finished] = {}
 
 
 class Progress(msgspec.Struct, frozen=True):
@@ -52,6 +56,7 @@ class Progress(msgspec.Struct, frozen=True):
     lag: int = UNKNOWN_LAG
     error: WireError | None = None
     waiting_letters: int = 0
+    finished: Sequence[int] = ()
 
 
 class ShareOffsets:
@@ -115,11 +120,15 @@ class ShareOffsets:
         return lost
 
     async def alter(
-        self, group_id: str, offsets: Mapping[TopicIdPartition, int]
+        self, group_id: str, offsets: Mapping[TopicIdPartition, int], finished: _Finished = _NONE_FINISHED
     ) -> Mapping[TopicIdPartition, WireError | None]:
-        """Set start offsets, and forget what was delivered after them. Returns the outcome for each partition."""
+        """Set start offsets, and forget what was delivered after them but `finished`. Returns each outcome."""
+        for topic_partition, ranges in finished.items():
+            as_batches(offsets[topic_partition], ranges)  # refuses them before the group changes
         async with self._turn(group_id) as shard:
-            return await self._change(shard, lambda share, draft: share.handle_alter(group_id, offsets, draft))
+            return await self._change(
+                shard, lambda share, draft: share.handle_alter(group_id, offsets, draft), finished
+            )
 
     async def delete(
         self, group_id: str, topics: Collection[bytes] | None
@@ -135,27 +144,35 @@ class ShareOffsets:
             yield self._groups.shard(group_id)
 
     async def _change(
-        self, shard: Shard[GroupCoordinator], begin: Callable[[ShareGroups, Draft], StateChange]
+        self,
+        shard: Shard[GroupCoordinator],
+        begin: Callable[[ShareGroups, Draft], StateChange],
+        finished: _Finished = _NONE_FINISHED,
     ) -> Mapping[TopicIdPartition, WireError | None]:
         change = await _decided(shard, begin)
-        outcomes = await _gathered([*change.initialize, *change.delete], partial(self._carry_out, change))
+        outcomes = await _gathered([*change.initialize, *change.delete], partial(self._carry_out, change, finished))
         if outcomes:
             failed = {topic_partition for topic_partition, error in outcomes.items() if error is not None}
             await _decided(shard, lambda share, draft: share.handle_changed(change, failed, draft))
         return outcomes
 
     def _carry_out(
-        self, change: StateChange, topic_partition: TopicIdPartition, then: Callable[[WireError | None], None]
+        self,
+        change: StateChange,
+        finished: _Finished,
+        topic_partition: TopicIdPartition,
+        then: Callable[[WireError | None], None],
     ) -> None:
         key = ShareKey(change.group_id, *topic_partition)
         if topic_partition in change.initialize:
-            self._states.initialize(key, change.state_epoch, change.initialize[topic_partition], then)
+            start, ranges = change.initialize[topic_partition], finished.get(topic_partition, ())
+            self._states.initialize(key, change.state_epoch, start, then, ranges)
         else:
             self._states.delete(key, then)
 
     # Reading
 
-    async def progress(self, keys: Iterable[ShareKey]) -> dict[ShareKey, Progress]:
+    async def progress(self, keys: Iterable[ShareKey], *, include_finished: bool = False) -> dict[ShareKey, Progress]:
         """How far groups are in these partitions. Any broker can tell. Partitions that do not exist are left out."""
         image = self._image()
         topics = image.topics.by_id
@@ -166,7 +183,8 @@ class ShareOffsets:
         ]
         if image.topics.by_name(SHARE_STATE_TOPIC) is None:  # a call would create it, for a user who may only look
             return dict.fromkeys(existing, Progress())
-        summaries: dict[ShareKey, StateSummary | WireError] = await _gathered(existing, self._states.summarize)
+        summarize = partial(self._states.summarize, include_finished=include_finished)
+        summaries: dict[ShareKey, StateSummary | WireError] = await _gathered(existing, summarize)
         await self._heed_cuts(summaries, image)
         named = {key: (topics[key.topic_id].name, key.partition) for key in existing if _has_lag(summaries[key])}
         ends = await ends_of(named.values(), image, self._peers)
@@ -214,7 +232,9 @@ def _progress(summary: StateSummary | WireError, end: int | WireError | None) ->
     if not isinstance(end, int):
         return Progress(summary.start_offset, summary.leader_epoch, error=end, waiting_letters=summary.waiting_letters)
     lag = end - max(summary.start_offset, 0) - summary.delivery_complete_count  # a start may be set beyond the end
-    return Progress(summary.start_offset, summary.leader_epoch, max(lag, 0), waiting_letters=summary.waiting_letters)
+    return Progress(
+        summary.start_offset, summary.leader_epoch, max(lag, 0), None, summary.waiting_letters, summary.finished
+    )
 
 
 async def _decided(shard: Shard[GroupCoordinator], decide: Callable[[ShareGroups, Draft], T]) -> T:

@@ -108,9 +108,14 @@ class ShareStateClient:
         self.timeouts = 0
 
     def initialize(
-        self, key: ShareKey, state_epoch: int, start_offset: int, then: Callable[[WireError | None], None]
+        self,
+        key: ShareKey,
+        state_epoch: int,
+        start_offset: int,
+        then: Callable[[WireError | None], None],
+        finished: Sequence[int] = (),
     ) -> None:
-        self._begin(Initialize(key, state_epoch, start_offset), then)
+        self._begin(Initialize(key, state_epoch, start_offset, finished), then)
 
     def read(
         self,
@@ -124,8 +129,10 @@ class ShareStateClient:
     def write(self, key: ShareKey, change: StateWrite, then: Callable[[WireError | None], None]) -> None:
         self._begin(Write(key, change), then)
 
-    def summarize(self, key: ShareKey, then: Callable[[StateSummary | WireError], None]) -> None:
-        self._begin(Summarize(key), then)
+    def summarize(
+        self, key: ShareKey, then: Callable[[StateSummary | WireError], None], include_finished: bool = False
+    ) -> None:
+        self._begin(Summarize(key, include_finished), then)
 
     def delete(self, key: ShareKey, then: Callable[[WireError | None], None]) -> None:
         self._begin(Delete(key), then)

@@ -101,6 +101,8 @@ def _fields_of_call(call: Call, api: _Api) -> dict[str, Any]:
     if isinstance(call, Read):
         cuts = [api.request.Cut(epoch=epoch, offset=offset) for epoch, offset in call.cuts]
         return {"leader_epoch": call.leader_epoch, "cuts": cuts}
+    if isinstance(call, Initialize):
+        return {"state_epoch": call.state_epoch, "start_offset": call.start_offset, "finished": list(call.finished)}
     return {name: value for name, value in asdict(call).items() if name != "key"}
 
 
@@ -110,10 +112,10 @@ def _call(kind: type[Call], key: ShareKey, entry: Any) -> Call:
         complete = entry.delivery_complete_count
         return Write(key, StateWrite(entry.state_epoch, entry.leader_epoch, entry.start_offset, complete, batches))
     if kind is Initialize:
-        return Initialize(key, entry.state_epoch, entry.start_offset)
+        return Initialize(key, entry.state_epoch, entry.start_offset, tuple(entry.finished))
     if kind is Read:
         return Read(key, entry.leader_epoch, tuple((cut.epoch, cut.offset) for cut in entry.cuts))
-    return Summarize(key) if kind is Summarize else Delete(key)
+    return Summarize(key, entry.include_finished) if kind is Summarize else Delete(key)
 
 
 def _fields_of_outcome(outcome: Outcome, api: _Api) -> dict[str, Any]:
@@ -125,7 +127,7 @@ def _fields_of_outcome(outcome: Outcome, api: _Api) -> dict[str, Any]:
         case ShareState():
             return _with_batches(asdict(outcome), api.response.StateBatch)
         case StateSummary():
-            return asdict(outcome)
+            return asdict(outcome) | {"finished": list(outcome.finished)}
 
 
 def _outcome(kind: type[Call], entry: Any) -> Outcome:
@@ -140,6 +142,7 @@ def _outcome(kind: type[Call], entry: Any) -> Outcome:
             entry.start_offset,
             entry.delivery_complete_count,
             entry.waiting_letters,
+            tuple(entry.finished),
         )
     return None
 

@@ -4,6 +4,7 @@ leaders. The state machine is imported when it is first needed.
     producer ──► coordinator (`coordinators`) ──► markers (`sender`) ──► leaders of partitions (`write_markers`)
     producer ──► leader of a partition ──► `verification` ──► `questions` ──► coordinator (`ask_here`)
     a partition that has lost records ──► `losses` ──► all coordinators
+    a backup ──► `hold`, which delays the commits on their way to the coordinators
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from barnabas.broker.context import BrokerContext
 from barnabas.broker.coordinators.coordinators import Coordinators
 from barnabas.broker.coordinators.kinds import transaction_kind
 from barnabas.broker.produce.producer_ids import ProducerIds
+from barnabas.broker.transactions.commit_hold import CommitHold
 from barnabas.broker.transactions.lost_records import LostRecords
 from barnabas.broker.transactions.marker_sender import MarkerSender
 from barnabas.broker.transactions.verification import TransactionVerification, VerificationConfig
@@ -71,6 +73,7 @@ class Transactions:
             spawn=spawn,
             threads=context.threads,
         )
+        self.hold: Final = CommitHold(self.coordinators, replicas.timers, replicas.clock, replicas.wall_clock_ms)
         self.losses: Final = LostRecords(context, self.sender, self.coordinators.paused)
         self.questions: Final = TransactionQuestions(
             broker_id, self._coordinator_of, peers, background=replicas.background, spawn=spawn
@@ -94,6 +97,7 @@ class Transactions:
         """The image has changed to `image`, and the replicas and groups on this broker are up to date with it."""
         self.coordinators.apply_delta(delta, image)
         self.sender.leaders_changed()
+        self.hold.coordinators_changed()
 
     # Lookups
 
@@ -170,6 +174,7 @@ class Transactions:
             return
         if shard.leader_epoch == order.coordinator_epoch:
             shard.submit(lambda machine, _, now_ms: machine.handle_markers_written(order, waiter, now_ms), waiter)
+            self.hold.markers_written(order.transactional_id)
         if release := self._after_markers.get(order.transactional_id):
             release()
 

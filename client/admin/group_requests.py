@@ -57,13 +57,14 @@ class GroupRequests:
     fetch_versions: tuple[int, int] | None = None
     """The broker's versions of OffsetFetch. Before Kafka 3.0, a request has room for only one group."""
 
-    async def offsets(self, groups: Sequence[str]) -> dict[str, Committed | BrokerError]:
-        """All committed offsets."""
+    async def offsets(self, groups: Sequence[str], *, raw: bool = False) -> dict[str, Committed | BrokerError]:
+        """All committed offsets. With `raw`, their metadata includes what Barnabas's own consumer has added."""
         if len(groups) > 1 and (self.fetch_versions is None or self.fetch_versions[1] < _FETCH_OF_MANY):
-            return {group: (await self.offsets([group]))[group] for group in groups}
+            return {group: (await self.offsets([group], raw=raw))[group] for group in groups}
         new = OffsetFetchRequest
         message = new(groups=[new.OffsetFetchRequestGroup(group_id=group, topics=None) for group in groups])
-        return await self._ask("group", groups, message, OffsetFetchResponse, _committed, _FETCH_WITH_NAMES)
+        found = await self._ask("group", groups, message, OffsetFetchResponse, _committed, _FETCH_WITH_NAMES)
+        return {name: it if raw or isinstance(it, BrokerError) else without_counts(it) for name, it in found.items()}
 
     async def share_offsets(self, groups: Sequence[str]) -> dict[str, ShareOffsets | BrokerError]:
         """The start offset and lag in each partition that a share group knows."""
@@ -177,7 +178,7 @@ def _committed(group: str, found: OffsetFetchResponse.OffsetFetchResponseGroup) 
             if p.committed_offset >= 0:
                 offset = OffsetAndMetadata(p.committed_offset, p.metadata or "", p.committed_leader_epoch)
                 offsets[topic.name, p.partition_index] = offset
-    return without_counts(offsets)
+    return offsets
 
 
 def _share_offsets(

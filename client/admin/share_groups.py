@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from barnabas.client.admin.concurrency import only
 from barnabas.client.admin.group_batches import ask_about_group, ask_about_groups, coordinator_of
-from barnabas.client.admin.group_requests import DescribedGroup, GroupRequests, ShareOffsets
+from barnabas.client.admin.group_requests import DescribedGroup, GroupRequests, ShareOffsets, share_offsets_request
 from barnabas.client.admin_types import GroupDescription
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError, check, error_of
@@ -18,7 +19,11 @@ from barnabas.protocol.messages.delete_share_group_offsets import (
     DeleteShareGroupOffsetsRequest,
     DeleteShareGroupOffsetsResponse,
 )
+from barnabas.protocol.messages.describe_share_group_offsets import DescribeShareGroupOffsetsResponse
 from barnabas.protocol.types import TopicPartition
+
+Ranges = tuple[tuple[int, int], ...]
+"""Ranges of offsets in their order, each as its first offset and its end."""
 
 
 async def describe_share_groups(cluster: Cluster, groups: Iterable[str]) -> dict[str, GroupDescription | ClientError]:
@@ -37,15 +42,41 @@ async def offsets_of_share_groups(cluster: Cluster, groups: Iterable[str]) -> di
     return await ask_about_groups(cluster, groups, GroupRequests.share_offsets)
 
 
+async def share_group_progress(cluster: Cluster, group: str) -> dict[TopicPartition, tuple[int, Ranges] | BrokerError]:
+    """The start offset and the finished ranges after it, where the group has begun. Apache Kafka tells of no ranges."""
+    what, message = f"share group {group}", share_offsets_request({group: None})
+    message.include_finished = True
+    response = await coordinator_of(cluster, group).ask(
+        message, DescribeShareGroupOffsetsResponse, lambda r: only(r.groups, what).error_code
+    )
+    found = response.groups[0]
+    check(found.error_code, what, found.error_message)
+    return {
+        (topic.topic_name, p.partition_index): (
+            error_of(p.error_code, f"{topic.topic_name}-{p.partition_index} of {what}", p.error_message)
+            or (p.start_offset, tuple(zip(p.finished[::2], p.finished[1::2], strict=True)))
+        )
+        for topic in found.topics
+        for p in topic.partitions
+        if p.error_code or p.start_offset >= 0
+    }
+
+
 async def alter_share_group_offsets(
-    cluster: Cluster, group: str, offsets: Mapping[TopicPartition, int]
+    cluster: Cluster,
+    group: str,
+    offsets: Mapping[TopicPartition, int],
+    finished: Mapping[TopicPartition, Ranges] | None = None,
 ) -> dict[TopicPartition, BrokerError | None]:
-    """Set start offsets. Raises BrokerError (NON_EMPTY_GROUP) if the group has members."""
+    """Set start offsets, and the finished ranges after them. Raises BrokerError (NON_EMPTY_GROUP) if it has members."""
     what, new = f"share group {group}", AlterShareGroupOffsetsRequest
     topics: dict[str, AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic] = {}
     for (name, number), offset in sorted(offsets.items()):
         topic = topics.setdefault(name, new.AlterShareGroupOffsetsRequestTopic(topic_name=name))
-        topic.partitions.append(new.AlterShareGroupOffsetsRequestPartition(partition_index=number, start_offset=offset))
+        bounds = [bound for each in (finished or {}).get((name, number), ()) for bound in each]
+        topic.partitions.append(
+            new.AlterShareGroupOffsetsRequestPartition(partition_index=number, start_offset=offset, finished=bounds)
+        )
     response = await coordinator_of(cluster, group).ask(
         new(group_id=group, topics=list(topics.values())), AlterShareGroupOffsetsResponse, lambda r: r.error_code
     )

@@ -29,10 +29,12 @@ class AlterShareGroupOffsetsRequest(RequestMessage, kw_only=True):
 
         partition_index: int = 0
         start_offset: int = 0
+        finished: list[int] = []
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("start_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
+            ("finished", "[]int64", (0, 32767), None, (0, 32767), 10000, (), True, True),
         )
 
     class AlterShareGroupOffsetsRequestTopic(Struct, kw_only=True):

@@ -13,9 +13,11 @@ class DescribeShareGroupOffsetsRequest(RequestMessage, kw_only=True):
     """DescribeShareGroupOffsetsRequest: versions 0 to 1, flexible from 0."""
 
     groups: list[DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup] = []
+    include_finished: bool = False
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("groups", "[]DescribeShareGroupOffsetsRequestGroup", (0, 32767), None, None, -1, (), False, True),
+        ("include_finished", "bool", (0, 32767), None, (0, 32767), 10000, False, True, True),
     )
     NAME: ClassVar[str] = "DescribeShareGroupOffsetsRequest"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 1)
@@ -75,6 +77,7 @@ class DescribeShareGroupOffsetsResponse(ResponseMessage, kw_only=True):
         lag: int = -1
         error_code: int = 0
         error_message: str | None = None
+        finished: list[int] = []
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -83,6 +86,7 @@ class DescribeShareGroupOffsetsResponse(ResponseMessage, kw_only=True):
             ("lag", "int64", (1, 32767), None, None, -1, -1, True, True),
             ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
             ("error_message", "string", (0, 32767), (0, 32767), None, -1, None, False, True),
+            ("finished", "[]int64", (0, 32767), None, (0, 32767), 10000, (), True, True),
         )
 
     class DescribeShareGroupOffsetsResponseTopic(Struct, kw_only=True):

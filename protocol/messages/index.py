@@ -276,6 +276,8 @@ MODULES: dict[str, str] = {
     "AlterRepairsResponse": "alter_repairs",
     "ReportLostRecordsRequest": "report_lost_records",
     "ReportLostRecordsResponse": "report_lost_records",
+    "HoldCommitsRequest": "hold_commits",
+    "HoldCommitsResponse": "hold_commits",
 }
 """Module by message name."""
 
@@ -385,5 +387,6 @@ APIS: dict[int, str] = {
     20007: "ReadReplica",
     20008: "AlterRepairs",
     20009: "ReportLostRecords",
+    20010: "HoldCommits",
 }
 """API name by API key."""

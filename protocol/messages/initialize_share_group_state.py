@@ -30,11 +30,13 @@ class InitializeShareGroupStateRequest(RequestMessage, kw_only=True):
         partition: int = 0
         state_epoch: int = 0
         start_offset: int = 0
+        finished: list[int] = []
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("state_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("start_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
+            ("finished", "[]int64", (0, 32767), None, (0, 32767), 10000, (), True, True),
         )
 
     class InitializeStateData(Struct, kw_only=True):

@@ -29,10 +29,12 @@ class ReadShareGroupStateSummaryRequest(RequestMessage, kw_only=True):
 
         partition: int = 0
         leader_epoch: int = 0
+        include_finished: bool = False
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("leader_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
+            ("include_finished", "bool", (0, 32767), None, (0, 32767), 10000, False, True, True),
         )
 
     class ReadStateSummaryData(Struct, kw_only=True):
@@ -71,6 +73,7 @@ class ReadShareGroupStateSummaryResponse(ResponseMessage, kw_only=True):
         start_offset: int = 0
         delivery_complete_count: int = -1
         waiting_letters: int = 0
+        finished: list[int] = []
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -81,6 +84,7 @@ class ReadShareGroupStateSummaryResponse(ResponseMessage, kw_only=True):
             ("start_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
             ("delivery_complete_count", "int32", (1, 32767), None, None, -1, -1, True, True),
             ("waiting_letters", "int64", (0, 32767), None, (0, 32767), 10000, 0, True, True),
+            ("finished", "[]int64", (0, 32767), None, (0, 32767), 10001, (), True, True),
         )
 
     class ReadStateSummaryResult(Struct, kw_only=True):

@@ -34,16 +34,18 @@ class AlterShareGroupOffsetsHandler:
     async def handle(self, request: Request[AlterShareGroupOffsetsRequest]) -> None:
         """If a partition is named twice, its last offset counts."""
         body, image = request.body, self._image()
-        offsets = {
-            (topic.id, partition.partition_index): partition.start_offset
+        known = {
+            (topic.id, partition.partition_index): partition
             for asked in body.topics
             if (topic := image.topics.by_name(asked.topic_name)) is not None
             for partition in asked.partitions
             if 0 <= partition.partition_index < len(topic)
         }
+        offsets = {place: each.start_offset for place, each in known.items()}
+        finished = {place: tuple(each.finished) for place, each in known.items()}
         try:
             check_group(body.group_id)
-            outcomes = await self._offsets.alter(body.group_id, offsets)
+            outcomes = await self._offsets.alter(body.group_id, offsets, finished)
         except WireError as refused:
             request.reply(
                 AlterShareGroupOffsetsResponse(

@@ -44,7 +44,7 @@ class DescribeShareGroupOffsetsHandler:
         """The groups are answered in the order of the request."""
         response = DescribeShareGroupOffsetsResponse()
         for asked in request.body.groups:
-            group, progress = await self._group(asked)
+            group, progress = await self._group(asked, request.body.include_finished)
             keys = self._keys(asked)
             waiting = {key: each.waiting_letters for key, each in progress.items() if each.waiting_letters}
             obstacles = map(self._delivery.letter_obstacle, keys & waiting.keys())
@@ -62,7 +62,7 @@ class DescribeShareGroupOffsetsHandler:
             for index in topic.partitions
         }
 
-    async def _group(self, asked: _AskedGroup) -> tuple[_Group, Mapping[ShareKey, Progress]]:
+    async def _group(self, asked: _AskedGroup, include_finished: bool) -> tuple[_Group, Mapping[ShareKey, Progress]]:
         try:
             topics = await self._all_topics(asked.group_id) if asked.topics is None else asked.topics
         except WireError as error:
@@ -70,9 +70,8 @@ class DescribeShareGroupOffsetsHandler:
             return _Group(group_id=asked.group_id, error_code=error.code, error_message=message), {}
         ids = self._image().topics.ids
         with_ids = [(topic, ids.get(topic.topic_name, ZERO_UUID)) for topic in topics]
-        progress = await self._offsets.progress(
-            ShareKey(asked.group_id, topic_id, index) for topic, topic_id in with_ids for index in topic.partitions
-        )
+        keys = [ShareKey(asked.group_id, topic_id, index) for topic, topic_id in with_ids for index in topic.partitions]
+        progress = await self._offsets.progress(keys, include_finished=include_finished)
         described = [_topic(asked.group_id, *each, progress) for each in with_ids]
         return _Group(group_id=asked.group_id, topics=described), progress
 
@@ -91,7 +90,11 @@ def _topic(group_id: str, asked: _AskedTopic, topic_id: bytes, progress: Mapping
     for index in asked.partitions:
         found = progress.get(ShareKey(group_id, topic_id, index), Progress())
         partition = _Partition(
-            partition_index=index, start_offset=found.start_offset, leader_epoch=found.leader_epoch, lag=found.lag
+            partition_index=index,
+            start_offset=found.start_offset,
+            leader_epoch=found.leader_epoch,
+            lag=found.lag,
+            finished=list(found.finished),
         )
         if found.error is not None:
             partition.error_code, partition.error_message = found.error.code, found.error.message

@@ -22,6 +22,7 @@ from barnabas.server.requests.dispatch import Handler, Request
 if TYPE_CHECKING:
     from barnabas.broker.handlers.transactions.transaction_requests import TransactionCoordinators
     from barnabas.broker.produce.producer_ids import ProducerIds
+    from barnabas.broker.transactions.commit_hold import CommitHold
 
 _FIRST_VERSION_FENCED: Final = 2
 _FIRST_VERSION_WITH_EPOCH_BUMP: Final = 5
@@ -29,7 +30,7 @@ _FIRST_VERSION_WITH_EPOCH_BUMP: Final = 5
 
 def make_handler(parts: BrokerParts) -> Handler:
     own = parts.transactions
-    return EndTxnHandler(own.coordinators, own.producer_ids, parts.may_be_cut_off, own.after_markers).handle
+    return EndTxnHandler(own.coordinators, own.producer_ids, parts.may_be_cut_off, own.after_markers, own.hold).handle
 
 
 class EndTxnHandler:
@@ -39,7 +40,9 @@ class EndTxnHandler:
         producer_ids: ProducerIds,
         may_be_cut_off: Callable[[], bool],
         after_markers: Callable[[str, Callable[[], None]], None],
+        hold: CommitHold,
     ) -> None:
+        self._hold: Final = hold
         self._after_markers: Final = after_markers
         self._may_be_cut_off: Final = may_be_cut_off
         self._coordinators: Final = coordinators
@@ -51,6 +54,13 @@ class EndTxnHandler:
         transactional_id = body.transactional_id
         version = 2 if request.version >= _FIRST_VERSION_WITH_EPOCH_BUMP else 0
         producer = ProducerIdentity(body.producer_id, body.producer_epoch)
+
+        def admit(new_producer_id: int | None) -> None:
+            if body.committed:
+                self._hold.admit_commit(transactional_id, lambda: decide(new_producer_id))
+            else:
+                self._hold.make_way(transactional_id)
+                decide(new_producer_id)
 
         def decide(new_producer_id: int | None) -> None:
             submit(
@@ -83,9 +93,9 @@ class EndTxnHandler:
 
         waiter = OnceWaiter(reply, fail)
         if self._needs_producer_id(transactional_id, producer.epoch, version):
-            self._producer_ids.get(decide)
+            self._producer_ids.get(admit)
         else:
-            decide(None)
+            admit(None)
 
     def _needs_producer_id(self, transactional_id: str, epoch: int, version: int) -> bool:
         try:

@@ -31,6 +31,7 @@ def make_handler(parts: BrokerParts) -> Handler:
         parts.transactions.producer_ids,
         parts.transactions.coordinators,
         parts.transactions.after_sync,
+        parts.transactions.hold.make_way,
         max_timeout_ms=parts.config.transaction_max_timeout_ms,
     ).handle
 
@@ -41,6 +42,7 @@ class InitProducerIdHandler:
         producer_ids: ProducerIds,
         coordinators: TransactionCoordinators,
         after_sync: Callable[[str, Waiter], None],
+        make_way: Callable[[str], None],
         *,
         max_timeout_ms: int,
     ) -> None:
@@ -48,6 +50,7 @@ class InitProducerIdHandler:
         self._producer_ids: Final = producer_ids
         self._coordinators: Final = coordinators
         self._after_sync: Final = after_sync
+        self._make_way: Final = make_way
         self._max_timeout_ms: Final = max_timeout_ms
 
     def handle(self, request: Request[InitProducerIdRequest]) -> None:
@@ -70,6 +73,7 @@ class InitProducerIdHandler:
         expected = None if body.producer_id == _NONE else ProducerIdentity(body.producer_id, body.producer_epoch)
 
         def decide(producer_id: int | None) -> None:
+            self._make_way(transactional_id)
             submit(
                 self._coordinators,
                 transactional_id,

@@ -45,7 +45,7 @@ _CHOICES: Final[dict[str, Sequence[Any]]] = {
     "duration_filter": (-1,),
 }
 """Values with which a request gets past the handler's first checks."""
-_MOSTLY_EMPTY: Final = ("assignments", "topic_partitions", "states_filter", "types_filter", "state_filters")
+_MOSTLY_EMPTY: Final = ("assignments", "topic_partitions", "states_filter", "types_filter", "state_filters", "finished")
 _SETTINGS: Final = (("retention.ms", "86400000"), ("num.io.threads", "many"), ("listeners", "PLAINTEXT://:9092,X://:1"))
 
 

@@ -19,6 +19,7 @@ from barnabas.broker.handlers.transactions.describe_transactions import Describe
 from barnabas.broker.handlers.transactions.end_txn import EndTxnHandler
 from barnabas.broker.handlers.transactions.init_producer_id import InitProducerIdHandler
 from barnabas.broker.handlers.transactions.list_transactions import ListTransactionsHandler
+from barnabas.broker.transactions.commit_hold import CommitHold
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import PartitionRecord, TopicRecord
@@ -36,7 +37,7 @@ from barnabas.replicated.transactions.config import TransactionConfig
 from barnabas.replicated.transactions.machine import TransactionCoordinator
 from barnabas.replicated.transactions.marker_order import MarkerOrder
 from barnabas.replicated.transactions.metadata import TransactionMetadata
-from tests.support.nodes.broker_harness import FakeRequest
+from tests.support.nodes.broker_harness import FakeRequest, FakeTimers
 
 NOW_MS = 1_700_000_000_000
 GROUP_PARTITION = ("__consumer_offsets", 7)
@@ -81,6 +82,7 @@ class TransactionHarness:
     """See the module's text. Is the coordinators and their one shard to handlers."""
 
     topic = "__transaction_state"
+    partition = 3
 
     def __init__(self, *, server_version: int = 2, **config: Any) -> None:
         self.now, self.now_ms = 1000.0, NOW_MS
@@ -102,11 +104,13 @@ class TransactionHarness:
         self._next_producer_id = 1000
         self.has_producer_ids = True
         self.image = image_with_topics(t=4, u=1)
+        self.timers = FakeTimers()
+        self.hold = CommitHold(self, self.timers, lambda: self.now, lambda: self.now_ms)  # type: ignore[arg-type]
         self.machine = self._new_machine()
         self.machine.loaded(self.now, self.now_ms)
 
     def _new_machine(self) -> TransactionCoordinator:
-        return TransactionCoordinator(3, self.config, self.outbox, lambda: self.server_version, self.take)
+        return TransactionCoordinator(self.partition, self.config, self.outbox, lambda: self.server_version, self.take)
 
     # The coordinators and their shard
 
@@ -172,6 +176,8 @@ class TransactionHarness:
         """Time passes, and what is due is done."""
         self.now += seconds
         self.now_ms += int(seconds * 1000)
+        while due := self.timers.due(self.now):
+            due[1]()
         while self.machine.next_deadline() <= self.now:
             decision = self.machine.handle_deadline(self.now, self.now_ms)
             self._append(decision.records)
@@ -185,6 +191,7 @@ class TransactionHarness:
         for order in orders:
             waiter = OnceWaiter(confirmed.append, lambda _: None)
             self.submit(lambda machine, _, ms, o=order, w=waiter: machine.handle_markers_written(o, w, ms), waiter)
+            self.hold.markers_written(order.transactional_id)
         return confirmed
 
     # Producer ids and groups
@@ -226,7 +233,9 @@ class TransactionHarness:
             transaction_timeout_ms=timeout_ms,
             **({} if version < 3 else {"producer_id": producer[0], "producer_epoch": producer[1]}),
         )
-        handler = InitProducerIdHandler(self, self, lambda _, waiter: waiter.reply(None), max_timeout_ms=900_000)  # type: ignore[arg-type]
+        handler = InitProducerIdHandler(
+            self, self, lambda _, waiter: waiter.reply(None), self.hold.make_way, max_timeout_ms=900_000
+        )  # type: ignore[arg-type]
         return self._ask(handler, message, version)
 
     def initialized(self, **fields: Any) -> tuple[int, int]:
@@ -293,7 +302,9 @@ class TransactionHarness:
         message = EndTxnRequest(
             transactional_id=id, producer_id=producer[0], producer_epoch=producer[1], committed=commit
         )
-        return self._ask(EndTxnHandler(self, self, lambda: False, lambda _, reply: reply()), message, version)  # type: ignore[arg-type]
+        return self._ask(
+            EndTxnHandler(self, self, lambda: False, lambda _, reply: reply(), self.hold), message, version
+        )  # type: ignore[arg-type]
 
     def ended(self, producer: tuple[int, int], **fields: Any) -> ErrorCode:
         return ErrorCode(self.end(producer, **fields).response.error_code)

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TypeAlias
 
 import msgspec
@@ -18,6 +19,7 @@ class Initialize(msgspec.Struct, frozen=True):
     key: ShareKey
     state_epoch: int
     start_offset: int
+    finished: Sequence[int] = ()
 
 
 class Read(msgspec.Struct, frozen=True):
@@ -33,6 +35,7 @@ class Write(msgspec.Struct, frozen=True):
 
 class Summarize(msgspec.Struct, frozen=True):
     key: ShareKey
+    include_finished: bool = False
 
 
 class Delete(msgspec.Struct, frozen=True):

@@ -34,6 +34,7 @@ from barnabas.replicated.responses import Decision, Waiter
 from barnabas.replicated.runtime import Result
 from barnabas.replicated.share_state.batches import combine
 from barnabas.replicated.share_state.calls import Call, Delete, Initialize, Read, Summarize, Write
+from barnabas.replicated.share_state.finished import as_batches, finished_in
 from barnabas.replicated.share_state.stored import Stored, snapshot, tombstone, update
 from barnabas.replicated.share_state.values import (
     ACKNOWLEDGED,
@@ -107,8 +108,8 @@ class ShareCoordinator:
                     outcome = self._read(call, records, now_ms)
                 case Initialize():
                     records += self._initialize(call, now_ms)
-                case Summarize(key):
-                    outcome = self._summarize(key)
+                case Summarize(key, include_finished):
+                    outcome = self._summarize(key, include_finished)
                 case Delete(key):
                     self._check_exists(key)
                     records += [tombstone(key)] if key in self.states else []
@@ -125,7 +126,10 @@ class ShareCoordinator:
         if known is not None and known.state_epoch == call.state_epoch and not has_start:
             return []  # A late copy of the first call. It would make the group skip to the end of the log.
         epoch = 0 if known is None else known.snapshot_epoch + 1
-        state = Stored(epoch, call.state_epoch, cut_epoch, call.start_offset, 0 if has_start else NO_COUNT, now_ms, [])
+        batches = as_batches(call.start_offset, call.finished)
+        complete = min(sum(each.last_offset + 1 - each.first_offset for each in batches), 2**31 - 1)
+        count = complete if has_start else NO_COUNT
+        state = Stored(epoch, call.state_epoch, cut_epoch, call.start_offset, count, now_ms, batches)
         return [snapshot(call.key, state, now_ms)]
 
     def _read(self, call: Read, records: list[CoordinatorRecord], now_ms: int) -> ShareState:
@@ -148,16 +152,18 @@ class ShareCoordinator:
         self._check_exists(key)
         return self._changed(key, state, change, state.leader_epoch, now_ms)
 
-    def _summarize(self, key: ShareKey) -> StateSummary:
-        self._check_exists(key)
+    def _summarize(self, key: ShareKey, include_finished: bool) -> StateSummary:
+        cut_epoch = self._check_exists(key).cut_epoch
         state = self.states.get(key)
         if state is None:
             return StateSummary()
         letters = sum(
             each.last_offset + 1 - each.first_offset for each in state.batches if each.delivery_state == ARCHIVING
         )
+        # After a cut, the offsets may have other records. The batches are cut only when a leader next reads them.
+        finished = finished_in(state.batches) if include_finished and cut_epoch <= state.leader_epoch else ()
         return StateSummary(
-            state.state_epoch, state.leader_epoch, state.start_offset, state.delivery_complete_count, letters
+            state.state_epoch, state.leader_epoch, state.start_offset, state.delivery_complete_count, letters, finished
         )
 
     def _changed(self, key: ShareKey, state: Stored, change: StateWrite, leader_epoch: int, now_ms: int) -> Record:

@@ -86,6 +86,8 @@ class StateSummary(msgspec.Struct, frozen=True):
     start_offset: int = NO_START_OFFSET
     delivery_complete_count: int = NO_COUNT
     waiting_letters: int = 0
+    finished: Sequence[int] = ()
+    """Only on request. See `finished.py`."""
 
 
 def state_batches_of(entries: Iterable[Any]) -> list[StateBatch]:

@@ -112,6 +112,16 @@ class TransactionCoordinator:
         """The current state of an id. It may not be committed yet."""
         return self._transactions.get(transactional_id)
 
+    def is_committing(self, transactional_id: str) -> bool:
+        """Whether its commit is decided, and some partition may still lack the marker."""
+        found = self.get(transactional_id)
+        return found is not None and found.state is TransactionState.PREPARE_COMMIT
+
+    def times_out_ms(self, transactional_id: str) -> int | None:
+        """When its open transaction times out, by the wall clock. None if it has none."""
+        found = self._transactions[transactional_id] if transactional_id in self._ongoing else None
+        return None if found is None else found.start_ms + found.timeout_ms
+
     # Requests
 
     def init_needs_producer_id(self, transactional_id: str, expected: ProducerIdentity | None) -> bool:

@@ -70,6 +70,7 @@ ACTS: Final = frozenset(
         ApiKey.UPDATE_MIRROR_LINK,
         ApiKey.CHECK_MIRROR_SOURCE,
         ApiKey.ALTER_REPAIRS,
+        ApiKey.HOLD_COMMITS,
     }
 )
 """The APIs that change the cluster, and not only the client's own records or offsets."""

@@ -315,3 +315,12 @@ def describe_delegation_token(request: Request) -> bool:
 
     request.amend(show)
     return True
+
+
+@rule()
+def hold_commits(request: Request) -> bool:
+    """A backup reads all topics. A monitor, which describes the cluster too, must not delay commits."""
+    if asks(request, (AclOperation.READ, AclResource.TOPIC, "__transaction_state")):
+        return True
+    refuse(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    return False

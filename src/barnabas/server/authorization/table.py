@@ -29,6 +29,7 @@ from barnabas.server.authorization.groups import (
     describe_delegation_token,
     find_coordinator,
     group_operations,
+    hold_commits,
     init_producer_id,
     offset_fetch,
     produce_in_transaction,
@@ -137,6 +138,7 @@ ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
         Shown(TOPIC, "transaction_states/topics/topic"),
     ],
     ApiKey.LIST_TRANSACTIONS: [Shown(TRANSACTIONAL_ID, "transaction_states/transactional_id")],
+    ApiKey.HOLD_COMMITS: [Whole(DESCRIBE_CONFIGS), hold_commits],
     ApiKey.DESCRIBE_PRODUCERS: [Each(READ, TOPIC, "topics/name")],
     # Records for share groups
     ApiKey.SHARE_FETCH: [_GROUP_MEMBER, _TOPICS_BY_HANDLER],

@@ -124,6 +124,7 @@ APIS: Final[Mapping[ApiKey, Served]] = {
     ApiKey.DESCRIBE_TRANSACTIONS: Served("transactions.describe_transactions"),
     ApiKey.LIST_TRANSACTIONS: Served("transactions.list_transactions"),
     ApiKey.REPORT_LOST_RECORDS: Served("transactions.report_lost_records"),
+    ApiKey.HOLD_COMMITS: Served("transactions.hold_commits"),
     ApiKey.DESCRIBE_PRODUCERS: Served("records.describe_producers"),
     # Records for share groups
     ApiKey.SHARE_FETCH: Served("shares.share_fetch"),

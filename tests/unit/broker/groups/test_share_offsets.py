@@ -33,13 +33,13 @@ class World:
         else:
             then(self.error or do())
 
-    def initialize(self, key, state_epoch, start_offset, then):
+    def initialize(self, key, state_epoch, start_offset, then, finished):
         self._call(then, lambda: self.states.update({key: StateSummary(state_epoch, 0, start_offset, 0)}))
 
     def delete(self, key, then):
         self._call(then, lambda: self.states.pop(key, None) and None)
 
-    def summarize(self, key, then):
+    def summarize(self, key, then, include_finished=False):
         self._call(then, lambda: self.states.get(key, StateSummary()))
 
     def release(self):

@@ -121,7 +121,7 @@ class NoCoordinators:
 
 def init(version: int, producer_id: int | None = 42, **fields: Any) -> Any:
     request = FakeRequest(InitProducerIdRequest(**{"transactional_id": None} | fields), version)
-    InitProducerIdHandler(Ids(producer_id), NoCoordinators(), None, max_timeout_ms=900_000).handle(request)  # type: ignore[arg-type]
+    InitProducerIdHandler(Ids(producer_id), NoCoordinators(), None, None, max_timeout_ms=900_000).handle(request)  # type: ignore[arg-type]
     return request.response
 
 
@@ -141,7 +141,7 @@ def test_one_that_has_an_id_gets_another() -> None:
 def init_with(producer_id: int, producer_epoch: int) -> Any:
     message = InitProducerIdRequest(transactional_id=None, producer_id=producer_id, producer_epoch=producer_epoch)
     request = FakeRequest(message, 3)
-    InitProducerIdHandler(Ids(42), NoCoordinators(), None, max_timeout_ms=900_000).handle(request)  # type: ignore[arg-type]
+    InitProducerIdHandler(Ids(42), NoCoordinators(), None, None, max_timeout_ms=900_000).handle(request)  # type: ignore[arg-type]
     return request.response
 
 

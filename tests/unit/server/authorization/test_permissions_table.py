@@ -86,9 +86,9 @@ def image_with(permissions: list[str], has_topic: bool) -> Any:
     if not has_topic:
         delta = MetadataDelta(EMPTY_IMAGE)
     for number, permission in enumerate(permissions):
-        operation, kind = permission.split()
+        operation, kind, *named = permission.split()
         resource = AclResource[kind]
-        name = {AclResource.CLUSTER: CLUSTER_NAME, AclResource.USER: "x:x"}.get(resource, "x")
+        name = {AclResource.CLUSTER: CLUSTER_NAME, AclResource.USER: "x:x"}.get(resource, "".join(named) or "x")
         acl = Acl(resource, name, "User:x", AclOperation[operation])
         delta.replay(record_of(number.to_bytes(16, "big"), acl))
     return delta.apply(1, 1)
