@@ -89,8 +89,9 @@ def test_a_topic_with_records_is_never_overwritten(new, backup):
     backup.add_point(backup.topic("full", [[batch(0, b"old", b"newer")]]), old[1])
 
     assert "full: the cluster has this topic, with records" in new.refusal(f"backup restore {backup}")
-    assert new.read("empty") == []
     new.must(f"backup restore {backup} --skip-existing")
+    assert new.read("empty") == []
+    new.must(f"backup restore {backup} --topics empty")
     new.must(f"backup restore {backup} --topics full=full-then --at '2023-11-14 22:13:20'")
     assert [new.read(name) for name in ("full", "empty", "full-then")] == [
         [(0, 0, it)] for it in (b"mine", b"old", b"old")
@@ -240,11 +241,12 @@ def test_only_an_administrator_restores_and_only_the_brokers_read(backup, tmp_pa
             eventually(lambda: admin.describe_quotas() == {QuotaEntity(user="anna"): quota.limits})
 
 
-def test_the_newest_point_with_a_deleted_topic_is_named(new, backup):
+def test_a_deleted_topic_comes_from_the_newest_point_that_has_it(new, backup):
     for names in (["gone"], ["gone"], ["other"]):
         backup.add_point(*(backup.topic(name, [[batch(0, b"a")]]) for name in names))
-    assert "--point 2" in " ".join(new.refusal(f"backup restore {backup} --topics gone").split())
-    assert "no point has it" in " ".join(new.refusal(f"backup restore {backup} --topics typo").split())
+    assert "--point 2" in new.refusal(f"backup restore {backup} --topics gone --point 3")
+    assert "topic ty.*: no point has it" in new.refusal(f"backup restore {backup} --topics 'gone, ty.*'")
+    assert new.must(f"backup restore {backup} --topics gone --json").json["point"] == 2
 
 
 def test_a_client_that_creates_the_topic_again_is_named(new, backup, monkeypatch):
@@ -258,5 +260,6 @@ def test_a_client_that_creates_the_topic_again_is_named(new, backup, monkeypatch
         patch.setattr(restore._Restore, "_create", late)
         patch.setattr(restore, "_CREATION_SECONDS", 0.1)
         assert "a client has created raced again" in new.refusal(f"backup restore {backup}")
+    new.must("topic delete raced --yes")
     new.must(f"backup restore {backup}")
     assert new.read("raced") == [(0, 0, b"a")]

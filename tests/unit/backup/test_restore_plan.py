@@ -3,9 +3,11 @@
 import json
 
 import pytest
+from msgspec.structs import replace
 
-from barnabas.backup.format import Chunk, Partition, Point, PointSummary, Quota, Topic
+from barnabas.backup.format import Chunk, Missing, Partition, Point, PointSummary, Quota, Topic
 from barnabas.backup.restoring import batches, services
+from barnabas.backup.restoring.borrowing import Borrowed
 from barnabas.backup.restoring.plan import Existing, Target, Wanted, choose_point, link_name, make_plan
 from barnabas.backup.restoring.settings import longer_retention, restored_settings
 from barnabas.backup.saving.copying import Bounds, PartitionCopy
@@ -187,10 +189,20 @@ def test_a_fetch_reads_only_the_chunks_that_it_has_room_for():
     assert batches.bytes_before(partition, 15) == 150
 
 
-def test_only_the_same_registrys_topic_is_skipped():
-    saved = point("_schemas")
-    for id, action in (saved.topics[0].id, "skip"), ("another", "refuse"):
-        assert actions(plan(saved, {"_schemas": Existing(True, id=id)}, skip_existing=True)) == {"_schemas": action}
+def test_a_cluster_in_use_loses_only_what_a_service_has_just_created():
+    saved = point("empty", "_schemas", "connect-configs")
+    saved = replace(saved, topics=tuple(replace(it, partitions=(Partition(start=0, end=1),)) for it in saved.topics))
+    here = {"empty": Existing(False), "_schemas": Existing(False, id="_schemas"), "connect-configs": Existing(False)}
+    assert set(actions(plan(saved, here)).values()) == {"replace"}
+    assert list(actions(plan(saved, here, {"is_in_use": True})).values()) == ["refuse", "refuse", "replace"]
+
+
+def test_rights_come_only_before_the_first_topic_of_a_new_cluster():
+    saved = point("a", acls=(Acl(AclResource.TOPIC, "a", "User:anna", AclOperation.READ),))
+    assert plan(saved).acls == plan(saved, target={"is_in_use": True}, with_acls=True).acls == saved.acls
+    for planned in plan(saved, target={"is_in_use": True}), plan(saved, {"a": Existing(False, plan(saved).link)}):
+        assert (planned.acls, ["--with-acls" in each for each in planned.remarks]) == ((), [True])
+    assert plan(saved, target={"is_in_use": True, "acls": saved.acls}).remarks == []
 
 
 def test_a_copy_under_another_name_leaves_running_groups_out():
@@ -200,8 +212,14 @@ def test_a_copy_under_another_name_leaves_running_groups_out():
     assert ([each.name for each in planned.groups], planned.remarks) == (["idle"], [])
 
 
-def test_the_plan_warns_that_totals_may_be_too_high():
-    assert ["too high" in each for each in plan(point("shop-counts-changelog")).remarks] == [True]
+def test_only_what_is_restored_makes_a_restore_inexact():
+    saved, borrowed = point("a", "b"), [Borrowed(Missing("topic", "b", "no leader"), 0, 0)]
+    target = Target(brokers=1, defaults=DEFAULTS, topics={"b": Existing(True)})
+    assert make_plan(saved, Wanted(skip_existing=True), target, borrowed).inexact == []
+    assert len(make_plan(saved, Wanted(topics={"b": "c"}), target, borrowed).inexact) == 1
+    assert plan(point("a", inexact="a commit crossed it")).inexact == ["a commit crossed it"]
+    assert plan(point("a", missing=(Missing("cluster", "the metadata backup", "gone"),))).inexact == []
+    assert plan(point("a", missing=(Missing("topic", "b", "no leader"),)), topics={"a": "a"}).inexact == []
 
 
 @pytest.mark.parametrize(("name", "warnings"), [("shop-counts-repartition", 0), ("orders", 1)])

@@ -5,23 +5,22 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
-from typing import Final, Literal
+from typing import Literal
 
 import xxhash
+from msgspec import structs
 
-from barnabas.backup.format import Group, Offset, Point, PointSummary, Quota, Topic
+from barnabas.backup.format import Group, Missing, Point, PointSummary, Quota, Topic
+from barnabas.backup.restoring.borrowing import OF_GROUPS, RIGHTS, Borrowed, utc_text
 from barnabas.backup.restoring.services import Pair, describes_its_cluster, is_sql_command_topic
 from barnabas.backup.restoring.settings import longer_retention, restored_settings
-from barnabas.client.service_topics import WAITING_PREFIX
+from barnabas.client.service_topics import WAITING_PREFIX, is_service_topic
 from barnabas.metadata.topic_configs import KAFKA_DEFAULTS, BrokerConfigs
 from barnabas.operations.backup_status import LINK_PREFIX
 from barnabas.operations.errors import InvalidInput
-from barnabas.operations.wording import listed
+from barnabas.operations.wording import counted, listed
 from barnabas.protocol.acls import Acl
 from barnabas.server.mirror_selection import is_of_forwarders
-
-_SCHEMAS: Final = "_schemas"
 
 Action = Literal["create", "replace", "resume", "skip", "refuse", "fail"]
 
@@ -36,6 +35,7 @@ class Wanted:
     replication_factor: int | None = None
     settings: Mapping[str, str] = field(default_factory=dict)
     skip_existing: bool = False
+    with_acls: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,14 +49,23 @@ class Existing:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Target:
-    """The cluster, as far as a plan depends on it."""
+    """The cluster, as far as a plan depends on it. `brokers` also counts those that are down.
+
+    `is_in_use`: it is the backup's own cluster, or clients have written to a topic that is not of this restore.
+    """
 
     brokers: int
     defaults: BrokerConfigs
+    brokers_down: int = 0
+    is_in_use: bool = False
     has_bucket: bool = False
     has_authorizer: bool = True
     topics: Mapping[str, Existing] = field(default_factory=dict)
+    groups: Collection[str] = ()
     active_groups: Collection[str] = ()
+    acls: Collection[Acl] = ()
+    quotas: Collection[tuple[str | None, str | None, str | None]] = ()
+    """The user, client id and address of each."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,6 +77,7 @@ class TopicPlan:
     """
 
     source: Topic
+    point: int
     name: str
     action: Action
     replication_factor: int
@@ -101,6 +111,7 @@ class Plan:
     """`groups` have their offsets under the topics' new names. `link` is the temporary mirror link.
 
     `abandoned_links` have no topic. The same command has left them, when another point was the newest.
+    `inexact` says why the result will not be one moment. `lost` are the topics that existed, and that no point has.
     """
 
     point: Point
@@ -113,6 +124,8 @@ class Plan:
     quotas: Sequence[Quota] = ()
     remarks: Sequence[str] = ()
     abandoned_links: Sequence[str] = ()
+    inexact: Sequence[str] = ()
+    lost: Sequence[Missing] = ()
 
     @property
     def refusals(self) -> list[str]:
@@ -146,10 +159,10 @@ def choose_point(points: Sequence[PointSummary], wanted: Wanted, unfinished_link
         if not points:
             raise InvalidInput(f"the backup has no point {wanted.point}; `barnabas backup list` shows its points")
     if wanted.at_ms is not None:
-        oldest = datetime.fromtimestamp(points[0].finished_ms // 1000, UTC)
+        oldest = utc_text(points[0].finished_ms)
         points = [each for each in points if each.finished_ms // 1000 <= wanted.at_ms // 1000]
         if not points:
-            raise InvalidInput(f"the backup has no point before that time; its oldest is of {oldest:%F %T} UTC")
+            raise InvalidInput(f"the backup has no point before that time; its oldest is of {oldest}")
         return points[-1]
     return next((each for each in points if link_name(each, wanted) in unfinished_links), points[-1])
 
@@ -173,13 +186,24 @@ def _groups(point: Point, wanted: Wanted, target: Target, topics: list[TopicPlan
     same = {old: new for old, new in renamed.items() if old == new}  # a running group does not read a renamed copy
     groups = [_group(each, same if each.name in target.active_groups else renamed) for each in point.groups]
     groups = [each for each in groups if not is_of_forwarders(each.name)]
-    return [each for each in groups if each.offsets or (each.configs and not wanted.topics)]
+    if _is_all_into_new(wanted, target):
+        return [each for each in groups if each.offsets or each.configs]
+    return [structs.replace(it, configs={}) if it.name in target.groups else it for it in groups if it.offsets]
 
 
-def make_plan(point: Point, wanted: Wanted, target: Target) -> Plan:
-    """All but what only the records tell: the topics' `oldest_ms` and their amendments."""
+def _is_all_into_new(wanted: Wanted, target: Target) -> bool:
+    return not wanted.topics and not target.is_in_use
+
+
+def make_plan(point: Point, wanted: Wanted, target: Target, borrowed: Sequence[Borrowed] = ()) -> Plan:
+    """All but what only the records tell. `borrowed` says what `point` has from earlier points."""
     names, link = chosen_names(point, wanted), link_name(point, wanted)
-    topics = [_topic(each, names[each.name], link, wanted, target) for each in point.topics if each.name in names]
+    numbers = {each.gap.name: each.number for each in borrowed if each.gap.kind == "topic"}
+    topics = [
+        _topic(each, numbers.get(each.name, point.number), names[each.name], link, wanted, target)
+        for each in point.topics
+        if each.name in names
+    ]
     restored = {topic.name for topic in topics if topic.is_restored}
     topics = [_with_its_target(topic, restored, target) for topic in topics]
     groups = _groups(point, wanted, target, topics)
@@ -188,21 +212,64 @@ def make_plan(point: Point, wanted: Wanted, target: Target) -> Plan:
         for each in groups
         if each.offsets and each.name in target.active_groups
     ]
-    plan = Plan(point=point, link=link, wanted=wanted, target=target, topics=topics, groups=groups)
-    if wanted.topics:  # a running cluster has its own, and may have revoked those of the backup
-        return replace(plan, remarks=remarks)
-    remarks += (f"the backup lacks {each}" for each in point.missing)
-    if any(name.endswith("-changelog") for name in restored):
-        remarks.append(
-            "streams applications and SQL queries that ran during the backup may process the records of those moments "
-            "twice, so their counts and sums may be too high. `barnabas streams reset` computes them again"
-        )
-    if point.acls and not target.has_authorizer:
+    plan = Plan(point=point, link=link, wanted=wanted, target=target, topics=topics, groups=groups, remarks=remarks)
+    return _with_its_gaps(_with_rights(plan), borrowed)
+
+
+def _takes_rights(plan: Plan) -> bool:
+    """Nothing tells a missing ACL from a revoked one. They come before a restore's first topic, so only once."""
+    has_begun = any(each.link == plan.link for each in plan.target.topics.values())
+    return plan.wanted.with_acls or (_is_all_into_new(plan.wanted, plan.target) and not has_begun)
+
+
+def _with_rights(plan: Plan) -> Plan:
+    point, target, remarks = plan.point, plan.target, list(plan.remarks)
+    if plan.wanted.topics:
+        return plan
+    acls = point.acls if target.has_authorizer else ()
+    if point.acls and not acls:
         remarks.append("the ACLs are left out, because the cluster has no authorizer. Every client may do everything")
-    return replace(plan, acls=point.acls if target.has_authorizer else (), quotas=point.quotas, remarks=remarks)
+    if _takes_rights(plan):
+        return replace(plan, acls=acls, quotas=point.quotas, remarks=remarks)
+    lacking = len(set(acls).difference(target.acls))
+    quotas = sum((each.user, each.client_id, each.ip) not in target.quotas for each in point.quotas)
+    if lacking or quotas:
+        remarks.append(
+            f"{counted(lacking, 'ACL')} and {counted(quotas, 'quota')} of the backup are left out, because this "
+            "cluster is in use, and somebody may have removed them. --with-acls adds them"
+        )
+    return replace(plan, remarks=remarks)
 
 
-def _topic(source: Topic, name: str, link: str, wanted: Wanted, target: Target) -> TopicPlan:
+def _with_its_gaps(plan: Plan, borrowed: Sequence[Borrowed]) -> Plan:
+    """A gap makes the restore inexact only if it concerns what is restored."""
+    point, is_all = plan.point, not plan.wanted.topics
+    restored = {topic.source.name for topic in plan.topics if topic.is_restored}
+    needed = {WAITING_PREFIX + name for name in restored}
+
+    def matters(gap: Missing) -> bool:
+        if gap.kind == "topic":
+            return gap.name in restored
+        if gap.kind == "group":
+            return any(each.name == gap.name for each in plan.groups)
+        return _takes_rights(plan) if gap.name in RIGHTS else gap.name in OF_GROUPS and bool(restored)
+
+    lost = [
+        each
+        for each in point.missing
+        if each.kind == "topic" and each.name not in plan.target.topics and not describes_its_cluster(each.name)
+        if is_all or each.name in needed
+    ]
+    lacking = [it for it in point.missing if it in lost or matters(it) or (it.kind == "group" and is_all and restored)]
+    inexact = [point.inexact] if point.inexact and restored else []
+    inexact += [str(each) for each in borrowed if matters(each.gap)]
+    inexact += [f"the backup lacks {each}" for each in lacking]
+    others = [it for it in point.missing if it not in lacking and it.kind != "topic" and (is_all or it.kind == "group")]
+    remarks = [*plan.remarks, *(f"the backup lacks {each}" for each in others)]
+    return replace(plan, inexact=inexact, lost=lost, remarks=remarks)
+
+
+def _topic(source: Topic, point: int, name: str, link: str, wanted: Wanted, target: Target) -> TopicPlan:
     replicas = wanted.replication_factor or max(min(source.replication_factor, target.brokers), 1)
     settings, remarks = restored_settings(
         source, replicas, target.defaults, wanted.settings, has_bucket=target.has_bucket
@@ -212,17 +279,11 @@ def _topic(source: Topic, name: str, link: str, wanted: Wanted, target: Target) 
             0, f"the replication factor is {replicas} instead of {source.replication_factor}, for lack of brokers"
         )
     action, reason = _action(name, target.topics.get(name), link)
-    if action == "refuse" and name == _SCHEMAS and not (here := target.topics[name]).link and here.id != source.id:
-        reason = (
-            "this cluster's registry has given out its own schema ids, so restored records would be read with wrong "
-            f"schemas. Stop the registry, and run `barnabas topic delete {_SCHEMAS}`. If it has the backup's schemas "
-            "already, choose the other topics with --topics"
-        )
-    elif action == "refuse" and wanted.skip_existing:
+    if action == "replace":
+        action, reason = _for_an_empty_topic(source, name, wanted, target)
+    if action == "refuse" and wanted.skip_existing:
         action = "skip"
-    elif action == "replace" and wanted.skip_existing and not any(each.end for each in source.partitions):
-        action, reason = "skip", "it is empty here and in the backup"
-    plan = TopicPlan(source=source, name=name, action=action, replication_factor=replicas, reason=reason)
+    plan = TopicPlan(source=source, point=point, name=name, action=action, replication_factor=replicas, reason=reason)
     return replace(plan, settings=settings, remarks=remarks) if plan.is_restored else plan
 
 
@@ -232,14 +293,26 @@ def _action(name: str, existing: Existing | None, link: str) -> tuple[Action, st
     if existing.link == link:
         return "resume", ""
     if existing.link.startswith(LINK_PREFIX):
+        number = existing.link.removeprefix(LINK_PREFIX).partition("-")[0]
         return "refuse", (
-            f"another restore has not finished it. Run that command again, or give it up with `barnabas topic delete "
-            f"{name}` and `barnabas mirror delete {existing.link}`"
+            f"another restore has not finished it. Run that command again with --point {number}, or give it up with "
+            f"`barnabas topic delete {name}` and `barnabas mirror delete {existing.link}`"
         )
     if existing.link:
         return "refuse", f"it is a copy of mirror link {existing.link}"
     if existing.has_records:
         return "refuse", "the cluster has this topic, with records. Restore it under another name, or delete it first"
+    return "replace", ""
+
+
+def _for_an_empty_topic(source: Topic, name: str, wanted: Wanted, target: Target) -> tuple[Action, str]:
+    """In a cluster that is in use, somebody may have emptied it or chosen its settings."""
+    is_first_start = is_service_topic(name) and target.topics[name].id != source.id
+    is_kept = target.is_in_use and not (wanted.topics or is_first_start or name.startswith(WAITING_PREFIX))
+    if (is_kept or wanted.skip_existing) and not any(each.end for each in source.partitions):
+        return "skip", "it is empty here and in the backup"
+    if is_kept:
+        return "refuse", "the cluster is in use, and has this topic without records. Delete it, or name it in --topics"
     return "replace", ""
 
 
@@ -259,7 +332,7 @@ def _with_its_target(topic: TopicPlan, restored: Collection[str], target: Target
 
 def _group(group: Group, renamed: Mapping[str, str]) -> Group:
     offsets = tuple(
-        Offset(renamed[each.topic], each.partition, each.offset, each.metadata)
+        structs.replace(each, topic=renamed[each.topic])
         for each in group.offsets
         if each.topic in renamed and each.offset >= 0
     )

@@ -3,49 +3,40 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-import trio
-
-from barnabas.backup.format import Point, PointSummary, Topic, chunk_name
-from barnabas.backup.restoring import services
-from barnabas.backup.restoring.plan import (
-    Existing,
-    Plan,
-    Target,
-    TopicPlan,
-    Wanted,
-    choose_point,
-    chosen_names,
-    link_name,
-    make_plan,
-)
+from barnabas.backup.format import Point
+from barnabas.backup.restoring import reading, services
+from barnabas.backup.restoring.plan import Existing, Plan, Target, TopicPlan, Wanted, chosen_names, link_name, make_plan
+from barnabas.backup.restoring.schemas import Comparison, registry_of
 from barnabas.backup.store import Store
 from barnabas.client.admin import BROKER, Admin, NewTopic, TopicDescription
 from barnabas.client.admin.concurrency import batches
 from barnabas.client.errors import BrokerError
+from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import required_offsets
 from barnabas.client.service_topics import is_service_topic
 from barnabas.metadata.topic_configs import BrokerConfigs, validate_topic_configs
+from barnabas.operations import backup_status
 from barnabas.operations.backup_status import LINK_PREFIX
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.mirror.status import LinkStatus, list_links
-from barnabas.operations.tier.access import BucketFailed, bucket_failures, for_all
-from barnabas.protocol.acls import AclFilter, AclOperation, AclResource
+from barnabas.operations.tier.access import bucket_failures, for_all
+from barnabas.operations.wording import listed
+from barnabas.protocol.acls import Acl, AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.records.batch import BATCH_OVERHEAD, MAX_TIMESTAMP_OFFSET, iter_batches
+from barnabas.server.audit.log import TOPIC as AUDIT_TOPIC
+from barnabas.server.mirror_selection import SCHEMAS_TOPIC
 from barnabas.server.settings.remote_storage import URL
 from barnabas.service.access.brokers import granted_to
 from barnabas.service.access.permissions import Permission
-from barnabas.service.own_topics import has_service_records
 from barnabas.service.topic_log import Cursor
-from barnabas.storage.bucket.errors import Missing
 
 _FIRST_START_OFFSETS: Final = 100
 """A service's topic with more offsets than this is in use."""
 _VALIDATED_AT_ONCE: Final = 20
+_SEARCHED_AT_ONCE: Final = 4
 
 
 async def plan_restore(admin: Admin, store: Store, wanted: Wanted) -> Plan:
@@ -53,37 +44,26 @@ async def plan_restore(admin: Admin, store: Store, wanted: Wanted) -> Plan:
     if not await granted_to(admin.cluster, [Permission(AclOperation.ALTER, AclResource.CLUSTER, "kafka-cluster")]):
         raise OperationError("only an administrator may restore: your user needs ALTER on the cluster")
     links, points = await list_links(admin.cluster), await store.points()
-    summary = choose_point(points, wanted, [link.name for link in links if link.topics])
-    point = await store.point(summary.number)
-    await _refuse_with_a_better_point(store, points, point, wanted)
-    target = await _target(admin, set(chosen_names(point, wanted).values()), links)
+    manifests = reading.Manifests(store, points)
+    filling = await manifests.chosen(wanted, [link.name for link in links if link.topics])
+    target = await _target(admin, filling.point, wanted, links)
     try:
         validate_topic_configs(wanted.settings, target.defaults)
     except WireError as error:
         raise InvalidInput(str(error.message)) from None
-    plan = make_plan(point, wanted, target)
+    plan = await _with_schemas(admin, store, make_plan(filling.point, wanted, target, filling.borrowed))
     with bucket_failures():
-        topics = await for_all(plan.topics, lambda topic: _with_its_records(store, topic))
+        topics = await for_all(plan.topics, lambda topic: reading.with_its_records(store, topic))
     earlier = {link_name(each, wanted) for each in points} - {plan.link}
     abandoned = [link.name for link in links if link.name in earlier and not link.topics]
-    return replace(plan, topics=await _validated(admin, topics), abandoned_links=abandoned)
+    remarks = [*plan.remarks, *manifests.remarks.values()]
+    return replace(plan, topics=await _validated(admin, topics), abandoned_links=abandoned, remarks=remarks)
 
 
-async def _refuse_with_a_better_point(
-    store: Store, points: Sequence[PointSummary], point: Point, wanted: Wanted
-) -> None:
-    """A run after a topic's deletion makes a point without it."""
-    absent = wanted.topics.keys() - {topic.name for topic in point.topics}
-    for summary in reversed(points) if absent else ():
-        if had := sorted(absent & {topic.name for topic in (await store.point(summary.number)).topics}):
-            raise InvalidInput(
-                f"point {point.number} has no topic {had[0]}. The newest that has it is --point {summary.number}"
-            )
-
-
-async def _target(admin: Admin, names: Collection[str], links: Sequence[LinkStatus]) -> Target:
-    brokers = [str(each.node.id) for each in (await admin.describe_cluster()).brokers if not each.fenced]
-    values = (await admin.describe_configs(BROKER, brokers[:1]))[brokers[0]]
+async def _target(admin: Admin, point: Point, wanted: Wanted, links: Sequence[LinkStatus]) -> Target:
+    cluster = await admin.describe_cluster()
+    running = [str(each.node.id) for each in cluster.brokers if not each.fenced]
+    values = (await admin.describe_configs(BROKER, running[:1]))[running[0]]
     if isinstance(values, BrokerError):
         raise values
     settings = {each.name: each.value for each in values if each.value is not None}
@@ -93,88 +73,88 @@ async def _target(admin: Admin, names: Collection[str], links: Sequence[LinkStat
         for topic in link.topics
         if topic.is_read_only or link.name.startswith(LINK_PREFIX)
     }
-    listed = await admin.list_topics()
-    filled = await with_records(admin, [each for each in listed if each.name in names and each.name not in owners])
+    names, topics = set(chosen_names(point, wanted).values()), await admin.list_topics()
+    filled = await with_records(admin, [each for each in topics if each.name in names and each.name not in owners])
+    is_in_use = bool(wanted.topics) or cluster.cluster_id == point.cluster_id
+    if not is_in_use:
+        own = {name for name, link in owners.items() if link == link_name(point, wanted)}
+        is_in_use = await _has_had_clients(admin, topics, {*own, backup_status.TOPIC, settings.get(AUDIT_TOPIC, "")})
+    acls, groups = await _acls(admin), await admin.list_groups()
+    quotas = await admin.describe_quotas() if point.quotas and not wanted.topics else {}
     return Target(
-        brokers=len(brokers),
+        brokers=len(cluster.brokers),
+        brokers_down=len(cluster.brokers) - len(running),
         defaults=BrokerConfigs({}, {}, settings),
+        is_in_use=is_in_use,
         has_bucket=bool(settings.get(URL)),
-        has_authorizer=await _has_authorizer(admin),
-        topics={each.name: Existing(each.name in filled, owners.get(each.name, ""), each.topic_id) for each in listed},
-        active_groups={each.group for each in await admin.list_groups() if each.state not in ("Empty", "Dead")},
+        has_authorizer=acls is not None,
+        topics={each.name: Existing(each.name in filled, owners.get(each.name, ""), each.topic_id) for each in topics},
+        groups={each.group for each in groups},
+        active_groups={each.group for each in groups if each.state not in ("Empty", "Dead")},
+        acls=acls or (),
+        quotas={(each.user, each.client_id, each.ip) for each in quotas},
     )
 
 
-async def with_records(admin: Admin, topics: Sequence[TopicDescription]) -> set[str]:
-    """The topics that have records. What a service writes at its first start does not count."""
+async def _has_had_clients(admin: Admin, topics: Sequence[TopicDescription], ignored: Collection[str]) -> bool:
+    """Whether one has written to a topic. A topic that cannot be asked counts."""
+    topics = [it for it in topics if not (it.internal or it.name in ignored or services.describes_its_cluster(it.name))]
+    is_offline = any(each.leader == NO_LEADER for topic in topics for each in topic.partitions.values())
+    return is_offline or bool(await with_records(admin, topics, ever=True))
+
+
+async def with_records(admin: Admin, topics: Sequence[TopicDescription], *, ever: bool = False) -> set[str]:
+    """The topics that have records, or `ever` had some. What a service writes at its first start does not count."""
     partitions = [(topic.name, number) for topic in topics for number in topic.partitions]
-    starts = required_offsets(await admin.list_offsets(dict.fromkeys(partitions, "earliest")))
+    starts = {} if ever else required_offsets(await admin.list_offsets(dict.fromkeys(partitions, "earliest")))
     ends = required_offsets(await admin.list_offsets(dict.fromkeys(partitions, "latest")))
     found: set[str] = set()
     for topic in topics:
-        count = sum(ends[topic.name, number] - starts[topic.name, number] for number in topic.partitions)
+        count = sum(ends[topic.name, number] - starts.get((topic.name, number), 0) for number in topic.partitions)
         if count and not (count < _FIRST_START_OFFSETS and await _is_unused(admin, topic.name)):
             found.add(topic.name)
     return found
 
 
 async def _is_unused(admin: Admin, topic: str) -> bool:
-    if not is_service_topic(topic):
-        return False
+    return is_service_topic(topic) and services.is_unused(await _records(admin, topic))
+
+
+async def _records(admin: Admin, topic: str) -> list[tuple[bytes | None, bytes | None]]:
     records: list[tuple[bytes | None, bytes | None]] = []
     await Cursor(topic).read_to_end(admin.cluster, lambda key, value: records.append((key, value)), anew=True)
-    return services.is_unused(records)
+    return records
 
 
-async def _has_authorizer(admin: Admin) -> bool:
+async def _acls(admin: Admin) -> list[Acl] | None:
+    """None if the cluster has no authorizer."""
     try:
-        await admin.describe_acls(AclFilter(resource=AclResource.CLUSTER))
+        return await admin.describe_acls()
     except BrokerError as error:
         if error.code != ErrorCode.SECURITY_DISABLED:
             raise
-        return False
-    return True
+        return None
 
 
-async def _with_its_records(store: Store, topic: TopicPlan) -> TopicPlan:
-    if not topic.is_restored:
-        return topic
-    times = await for_all(range(len(topic.source.partitions)), lambda n: _first_timestamp(store, topic.source, n))
-    topic = replace(topic, oldest_ms=min((each for each in times if each >= 0), default=None))
-    if not services.may_need_amending(topic.source):
-        return topic
-    try:
-        values = await _latest_values(store, topic.source)
-    except BucketFailed as error:
-        return replace(topic, action="fail", reason=str(error))
-    connectors = services.running_connectors(values)
-    amendments = [*services.pauses(connectors), *services.without_topic_ids(values)]
-    return replace(topic, amendments=amendments, paused_connectors=connectors)
-
-
-async def _first_timestamp(store: Store, topic: Topic, number: int) -> int:
-    """-1 if there is none. Retention deletes from the front, so no record expires before the first batch."""
-    for chunk in topic.partitions[number].chunks[:1]:
-        with suppress(Missing):  # the copy reports a missing chunk, and only this topic fails
-            header = await store.bucket.get_range(chunk_name(topic.name, number, chunk), 0, BATCH_OVERHEAD)
-            return int.from_bytes(header[MAX_TIMESTAMP_OFFSET : MAX_TIMESTAMP_OFFSET + 8], signed=True)
-    return -1
-
-
-async def _latest_values(store: Store, topic: Topic) -> dict[bytes, bytes]:
-    """Connect's config topic may have any name, so the first records tell whether the rest is worth reading."""
-    [partition] = topic.partitions
-    latest = services.LatestValues(partition.start)
-    is_known = services.is_status_topic(topic.name) or (is_service_topic(topic.name) and "config" in topic.name)
-    for chunk in partition.chunks:
-        for batch in iter_batches(await store.chunk(topic.name, 0, chunk)):
-            if not is_known and batch.records_count and not batch.is_control:
-                first = next(batch.columns())
-                if not (is_known := has_service_records(first[2], first[3], offsets=False)):
-                    return {}
-            latest.add(batch)
-        await trio.lowlevel.checkpoint()
-    return latest.values
+async def _with_schemas(admin: Admin, store: Store, plan: Plan) -> Plan:
+    """Unless the records stay with their own registry, their ids are compared with those of the cluster's."""
+    saved = next((topic for topic in plan.point.topics if topic.name == SCHEMAS_TOPIC), None)
+    present = plan.target.topics.get(SCHEMAS_TOPIC)
+    is_restored = any(it.is_restored and it.name == it.source.name == SCHEMAS_TOPIC for it in plan.topics)
+    if saved is None or is_restored or (present is not None and present.id == saved.id):
+        return plan
+    here = registry_of(() if present is None else await _records(admin, SCHEMAS_TOPIC))
+    comparison = Comparison(await reading.saved_registry(store, saved), here)
+    if not here.schema_count:
+        names = [it.name for it in plan.topics if it.is_restored and comparison.of_subjects(it.source.name)]
+        remark = f"the cluster has no schemas, so nobody can read {listed(names)}. Add {SCHEMAS_TOPIC} to --topics"
+        return replace(plan, remarks=[*plan.remarks, remark]) if names else plan
+    if not comparison.conflicts:
+        return plan
+    topics = await for_all(
+        plan.topics, lambda topic: reading.with_its_schemas(store, topic, comparison), at_once=_SEARCHED_AT_ONCE
+    )
+    return replace(plan, topics=topics)
 
 
 async def _validated(admin: Admin, topics: Sequence[TopicPlan]) -> list[TopicPlan]:

@@ -1,6 +1,6 @@
 """Carries out a plan. Each step can be repeated, and the link shows the next run how far this one has come.
 
-1. The link is created, or gets this run's address. The ACLs come before any record.
+1. The link is created, or gets this run's address. ACLs, quotas and the groups' settings come before any topic.
 2. The brokers create read-only topics, and copy their batches.
 3. The groups get their offsets.
 4. A failover aborts the open transactions, and makes the topics writable. They then get their final settings.
@@ -29,6 +29,7 @@ from barnabas.client.admin import TOPIC, Admin, QuotaEntity
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError, raise_first
 from barnabas.metadata.mirror_records import MirrorState
+from barnabas.metadata.topic_configs import effective_value
 from barnabas.operations.backup_status import RaisedRetention, write_raised
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Progress, Report, ignore
@@ -46,6 +47,7 @@ _STALL_TIMEOUTS: Final = 8
 _CREATION_SECONDS: Final = 5.0
 """After this time, the restore checks whether a client was quicker to create a topic."""
 _REPORT_SECONDS: Final = 30.0
+_MIN_INSYNC: Final = "min.insync.replicas"
 
 
 class Unreachable(OperationError):
@@ -91,6 +93,7 @@ class _Restore:
         plan, result = self._plan, self._result
         await self._link(address)
         await self._restore_acls()
+        await self._restore_quotas()
         for refusal in await restore_group_settings(self._admin, plan.groups):
             self._report(Notice(refusal))
         topics = [topic for topic in plan.topics if topic.is_restored]
@@ -100,7 +103,6 @@ class _Restore:
             result.failures.update({topic.name: "its connectors or queries need the other topics" for topic in last})
         else:
             await self._restore_topics(last)
-        await self._restore_quotas()
         await self._tell_the_doctor()
         if not result.failures:
             await delete_link(self._cluster, plan.link)
@@ -146,7 +148,7 @@ class _Restore:
             return
         await self._make_room([topic for topic in topics if topic.action != "resume"])
         await self._create([topic for topic in topics if topic.action != "resume"])
-        await self._set({topic.name: _of_storage(topic.settings) for topic in topics})
+        await self._set({topic.name: self._while_copying(topic) for topic in topics})
         copies = await self._copy(topics)
         topics = [topic for topic in topics if topic.name not in self._result.failures]
         copying = [copies[topic.name] for topic in topics if copies[topic.name].state == MirrorState.COPYING]
@@ -190,8 +192,8 @@ class _Restore:
             present = {each.name for each in await self._admin.list_topics()}.intersection(it.name for it in topics)
             if taken := present.difference(each.name for each in (await self._status()).topics):
                 raise OperationError(
-                    f"a client has created {listed(sorted(taken))} again. Stop its producers and consumers, and run "
-                    "the same command"
+                    f"a client has created {listed(sorted(taken))} again. Stop its producers and consumers, delete "
+                    "it, and run the same command"
                 )
             await self._wait(missing, "created")
         self._created.update(topic.name for topic in topics)
@@ -257,12 +259,20 @@ class _Restore:
             return link
         raise OperationError(f"mirror link {self._plan.link} was deleted during its restore")
 
+    def _while_copying(self, topic: TopicPlan) -> dict[str, str]:
+        """A copy would not advance while a broker that is down leaves it too few replicas."""
+        settings, target = _of_storage(topic.settings), self._plan.target
+        needed = effective_value(_MIN_INSYNC, topic.settings, target.defaults)
+        if isinstance(needed, int) and needed > (running := target.brokers - target.brokers_down) < target.brokers:
+            settings[_MIN_INSYNC] = str(running)
+        return settings
+
     def _final_settings(self, topic: TopicPlan) -> dict[str, str | None]:
         """The day to decide begins now, however long the copy has taken."""
         if raised := self._plan.retention(topic, time.time_ns() // 1_000_000):
             self._result.retention[topic.name] = raised
         longer = {name: str(value) for name, (_, value) in raised.items()}
-        return {**dict.fromkeys(WHILE_COPYING), **topic.settings, **longer}
+        return {**dict.fromkeys((*WHILE_COPYING, _MIN_INSYNC)), **topic.settings, **longer}
 
     async def _tell_the_doctor(self) -> None:
         """Otherwise a raised limit that nobody sets back would fill the disks in silence."""
@@ -281,4 +291,4 @@ class _Restore:
 
 def _of_storage(settings: Mapping[str, str]) -> dict[str, str]:
     """A link leaves these out, but the copy needs them: a tiered topic may be larger than the disks."""
-    return {name: value for name, value in settings.items() if name.startswith((*OF_TIERING, "min.insync.replicas"))}
+    return {name: value for name, value in settings.items() if name.startswith((*OF_TIERING, _MIN_INSYNC))}

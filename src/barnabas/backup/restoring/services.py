@@ -19,6 +19,7 @@ Pair: TypeAlias = tuple[bytes, bytes | None]
 
 _SQL_COMMANDS: Final = "_command_topic"
 _OF_A_FIRST_START: Final = frozenset({*MARKS.values(), b"secret", b"session-key"})
+_OF_AMENDMENTS: Final = (ConnectorConfig.PREFIX.encode(), TargetState.PREFIX.encode(), TOPOLOGY_KEY)
 _PROCESSING_LOG: Final = b'"id":"stream/`KSQL_PROCESSING_LOG`/create"'
 
 
@@ -54,10 +55,11 @@ def is_status_topic(name: str) -> bool:
 
 
 class LatestValues:
-    """The committed value of each key that an amendment depends on. `add` takes a partition's batches in order."""
+    """The committed value of each key with one of the prefixes. `add` takes a partition's batches in order."""
 
-    def __init__(self, start: int) -> None:
+    def __init__(self, start: int, prefixes: tuple[bytes, ...] = _OF_AMENDMENTS) -> None:
         self._start: Final = start
+        self._prefixes: Final = prefixes
         self._latest: Final[dict[bytes, tuple[int, bytes | None]]] = {}
         self._open: Final[dict[int, dict[bytes, tuple[int, bytes | None]]]] = {}
 
@@ -72,9 +74,8 @@ class LatestValues:
                 self._latest.update({key: max(new, self._latest.get(key, new)) for key, new in written.items()})
             return
         target = self._open.setdefault(batch.producer_id, {}) if batch.is_transactional else self._latest
-        prefixes = (ConnectorConfig.PREFIX.encode(), TargetState.PREFIX.encode(), TOPOLOGY_KEY)
         for record in batch.records():
-            if record.offset >= self._start and (key := bytes(record.key or b"")).startswith(prefixes):
+            if record.offset >= self._start and (key := bytes(record.key or b"")).startswith(self._prefixes):
                 target[key] = record.offset, None if record.value is None else bytes(record.value)
 
 

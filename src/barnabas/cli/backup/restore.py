@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import ssl
 import tempfile
+import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm
+from barnabas.cli.arguments.confirmation import confirm, will_ask
 from barnabas.cli.arguments.options import AsJson, parse_pairs
 from barnabas.cli.backup.options import Url, named_store
 from barnabas.cli.connection.access import Access
@@ -21,7 +22,7 @@ from barnabas.client.admin import Admin
 from barnabas.local.errors import CertificateError
 from barnabas.net.addresses import parse_host_port
 from barnabas.operations.events import Report
-from barnabas.operations.notation import parse_datetime
+from barnabas.operations.past_times import parse_past_time
 from barnabas.operations.wording import counted
 
 if TYPE_CHECKING:
@@ -37,11 +38,15 @@ def restore(
         typer.Option("--topics", metavar="TOPIC[=NEW_NAME]", help="Only these topics, with commas. Can be repeated."),
     ] = None,
     at: Annotated[
-        str | None, typer.Option(metavar="TIME", help="The newest point before this time, which is UTC by default.")
+        str | None,
+        typer.Option(metavar="TIME", help="The newest point before this time, such as 09:00 (UTC) or '2 hours ago'."),
     ] = None,
     point: Annotated[int | None, typer.Option(metavar="NUMBER", help="This point of `backup list`.")] = None,
     skip_existing: Annotated[
-        bool, typer.Option("--skip-existing", help="Leave out the topics that have records here.")
+        bool, typer.Option("--skip-existing", help="Leave out the topics that this cluster has.")
+    ] = False,
+    with_acls: Annotated[
+        bool, typer.Option("--with-acls", help="Add the backup's ACLs and quotas, even to a cluster that is in use.")
     ] = False,
     replication_factor: Annotated[
         int | None,
@@ -59,29 +64,32 @@ def restore(
     ] = None,
     bucket_option: BucketOptions = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Show the plan, and change nothing.")] = False,
-    yes: Yes = False,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, even if the restore is inexact.")] = False,
     as_json: AsJson = False,
     *,
     access: Access,
 ) -> None:
     """Bring a backup into this cluster: records with their offsets, settings, groups, ACLs and quotas.
 
-    A topic that has records is never overwritten. The brokers connect to this command to fetch the records. If it is
-    interrupted, run it again.
+    A cluster that is in use only gets the topics that it lacks. The brokers connect to this command to fetch the
+    records. If it is interrupted, run it again.
     """
     from barnabas.backup.restoring import listener, plan, planning  # noqa: PLC0415 - they load Connect and streams
     from barnabas.backup.restoring import restore as restoring  # noqa: PLC0415 - the same
-    from barnabas.cli.backup.restore_view import show_plan, show_restored  # noqa: PLC0415 - the same
+    from barnabas.cli.backup.restore_view import show_inexact, show_plan, show_restored  # noqa: PLC0415 - the same
 
     if at is not None and point is not None:
         raise UsageError("give either --at or --point")
+    if with_acls and topics:
+        raise UsageError("give either --topics or --with-acls")
     wanted = plan.Wanted(
         topics=_names(topics or []),
-        at_ms=None if at is None else parse_datetime(at, "--at"),
+        at_ms=None if at is None else parse_past_time(at, "--at", time.time_ns() // 1_000_000),
         point=point,
         replication_factor=replication_factor,
         settings=parse_pairs(config, "--set"),
         skip_existing=skip_existing,
+        with_acls=with_acls,
     )
     (host, port), advertised = _address(listen, "--listen") or ("", 0), _address(advertise, "--advertise")
     if advertised is not None and advertised[0] in _ALL_ADDRESSES:
@@ -90,11 +98,15 @@ def restore(
     planned = with_admin(access, lambda admin: planning.plan_restore(admin, store, wanted))
     if not as_json:
         show_plan(planned)
+    show_inexact(planned)
     if dry_run or planned.refusals:
         show_restored(planned, None, as_json=as_json)
         return
     count = sum(topic.is_restored for topic in planned.topics)
-    confirm(access, f"Restore {counted(count, 'topic')}", "Topics that have records stay as they are.", yes=yes)
+    if planned.inexact and not (yes or will_ask(yes=yes)):
+        raise CommandError("nothing was changed. Accept an inexact restore with --yes, or choose another --point")
+    harm = "It is inexact." if planned.inexact else "Topics that have records stay as they are."
+    confirm(access, f"Restore {counted(count, 'topic')}", harm, yes=yes)
 
     async def work(admin: Admin, report: Report) -> Restored:
         brokers = [(node.host, node.port) for node in (await admin.cluster.refresh()).nodes.values()]

@@ -40,6 +40,11 @@ def show_plan(plan: Plan) -> None:
     warn(plan.remarks)
 
 
+def show_inexact(plan: Plan) -> None:
+    """Also beside JSON, because the user may be asked next."""
+    warn(f"the restore is inexact: {reason}" for reason in plan.inexact)
+
+
 def _name(topic: TopicPlan) -> str:
     return topic.name if topic.name == topic.source.name else f"{topic.name} (from {topic.source.name})"
 
@@ -57,23 +62,26 @@ def _remarks(plan: Plan, topic: TopicPlan) -> list[str]:
 
 
 def show_restored(plan: Plan, result: Restored | None, *, as_json: bool) -> None:
-    """`result` is None if nothing was done. Exits with 1 if a topic was refused or has failed."""
+    """`result` is None if nothing was done. Exits with 1 if a topic was refused, has failed or is lost."""
     if as_json:
         show_json(_facts(plan, result or Restored()))
     elif result is not None:
         _show_result(plan, result)
+    lost = [f"{each.name}: no point has it, because its runs could not read it ({each.reason})" for each in plan.lost]
     if result is None:
-        advice = "nothing was changed; --skip-existing leaves out the topics that have records"
+        advice = "nothing was changed; --skip-existing leaves out the topics that the cluster has"
         is_taken = any(topic.action == "refuse" and topic.name in plan.target.topics for topic in plan.topics)
         is_taken = is_taken and not plan.wanted.skip_existing
         failing = [f"{topic.name}: {topic.reason}" for topic in plan.topics if topic.action == "fail"]
-        fail_with([*failing, *plan.refusals, advice if is_taken and len(plan.topics) > 1 else None])
+        fail_with([*lost, *failing, *plan.refusals, advice if is_taken and len(plan.topics) > 1 else None])
     elif result.failures:
         advice = (
             "these topics are not restored. If the bucket can be read again, run the same command. To take an earlier "
             f"point instead, delete them, and run `barnabas mirror delete {plan.link}`"
         )
-        fail_with([*(f"{name}: {reason}" for name, reason in result.failures.items()), advice])
+        fail_with([*lost, *(f"{name}: {reason}" for name, reason in result.failures.items()), advice])
+    else:
+        fail_with(lost)
 
 
 def _show_result(plan: Plan, result: Restored) -> None:
@@ -97,6 +105,7 @@ def _facts(plan: Plan, result: Restored) -> dict[str, Any]:
             {
                 "name": topic.name,
                 "source": topic.source.name,
+                "point": topic.point,
                 "action": topic.action,
                 "restored": topic.name in result.topics,
                 "error": result.failures.get(topic.name)
@@ -115,5 +124,7 @@ def _facts(plan: Plan, result: Restored) -> dict[str, Any]:
         "unmoved_groups": result.unmoved,
         "acls": len(plan.acls),
         "quotas": len(plan.quotas),
+        "inexact": list(plan.inexact),
+        "lost_topics": [each.name for each in plan.lost],
         "notes": list(plan.remarks),
     }
