@@ -27,7 +27,7 @@ from barnabas.metadata.records import (
     ResourceType,
     TopicRecord,
 )
-from barnabas.metadata.replication_defaults import default_minimum, follows_replicas
+from barnabas.metadata.replication_defaults import default_factor, default_minimum, follows_replicas
 from barnabas.metadata.setting_values import Value
 from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS, BrokerConfigs, effective_value, topic_configs
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
@@ -132,7 +132,12 @@ def _present(state: ControllerState, topic: Topic, owner: str = "", factor: int 
 def _of_topic(
     state: ControllerState, configs: ConfigsImage, name: str, factor: int, owner: str = ""
 ) -> dict[str, Value]:
-    own = configs.of_topic(name)
+    return _seen(state, configs, configs.of_topic(name), factor, owner)
+
+
+def _seen(
+    state: ControllerState, configs: ConfigsImage, own: Mapping[str, str], factor: int, owner: str = ""
+) -> dict[str, Value]:
     settings = resolved(own, _brokers(state, configs, owner))
     if follows_replicas(state.image.features, configs, own):
         settings[MIN_INSYNC_REPLICAS] = default_minimum(factor)
@@ -147,7 +152,7 @@ def _brokers(state: ControllerState, configs: ConfigsImage, owner: str = "") -> 
 
 def cluster_defaults(state: ControllerState) -> Mapping[str, Value]:
     """The settings that the policy sees for a topic without any of its own."""
-    return resolved(_EMPTY, _brokers(state, state.image.configs))
+    return _seen(state, state.image.configs, _EMPTY, default_factor(state.image.cluster))
 
 
 def resolved(own: Mapping[str, str], brokers: BrokerConfigs) -> dict[str, Value]:
