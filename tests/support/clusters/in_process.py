@@ -234,6 +234,8 @@ class InProcessCluster:
 
     async def leader(self, name: str, index: int = 0, of: int | None = None, other_than: int = -1) -> int:
         """The leader of a partition, as a broker says, once there is one (`other_than` that)."""
+        if of is None and not self.running():
+            raise ConnectionLost("the cluster", "no broker runs")
         broker_id = self.running()[0].id if of is None else of
         with trio.fail_after(READY_SECONDS):
             while True:

@@ -406,7 +406,7 @@ async def test_a_skipped_record_is_counted_and_logged(bootstrap, topic, config, 
     await produce(bootstrap, topic, "secret", "secret")
     with http_server() as server, capture_logs() as logs:
         is_http = settings["connector.class"] == "HttpSink"
-        server.answer = lambda request: (400, {}, "secret") if is_http else (200, {}, "{}")
+        server.answer = lambda request: (400, {}, "secret") if is_http else (200, {}, '{"index": {"mappings": {}}}')
         config |= settings | {"http.api.url" if is_http else "connection.url": server.url}
         async with make_worker(bootstrap) as worker, running(worker, config) as task:
             await until_committed(bootstrap, config, 2)
