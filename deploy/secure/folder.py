@@ -136,8 +136,7 @@ class Folder:
                 file = self._directory / host / f"{role}.properties"
                 texts[host, role] = service_text(of_service(plan, role, host), _text(file), file)
         for node in plan.nodes:
-            of_node = nodes.get(node, model)
-            own = of_timers(plan, node, of_node.get("metadata.log.dir") or of_node.get("log.dirs", ""))
+            own = of_timers(plan, node, nodes.get(node, model))
             own |= {FORWARDER: of_forwarder(plan)} if node in plan.forwarders else {}
             for role, settings in own.items():
                 file = self._directory / node.folder / f"{role}.properties"

@@ -25,6 +25,8 @@ NODES = [f"node-{number}.example" for number in (1, 2, 3, 4)]
 ADMIN = "--command-config secure/client.properties"
 PYTHON = "/opt/barnabas/bin/python -P"
 OF_THIS_MACHINE = {*OF_BUSY_MACHINES, "BarnabasDiskFillsUp"}
+IGNORED = "notify.ignore=disk-fills-up,event-loop-busy,slow-metadata,slow-produce"
+"""The findings of those alerts."""
 
 
 @pytest.fixture
@@ -119,9 +121,13 @@ def test_trouble_is_posted_once(site):
     desk.run(f"{PYTHON} {ROOT}/tests/support/webhook.py 0.0.0.0 8000 > requests 2> log < /dev/null &")
     for node in nodes[:3]:  # the test runs the rounds itself, and they have no delay
         text = (desk.home / "secure" / node.name / "notify.properties").read_text()
-        (node.home / "notify.properties").write_text(f"{text}notify.delay.ms=0\nnotify.takeover.ms=1000\n")
-        node.run("systemctl disable --now barnabas-notify.timer; systemctl start barnabas-notify.service")
-        assert "nothing is wrong" in node.journal("barnabas-notify")
+        text += f"notify.delay.ms=0\nnotify.takeover.ms=3600000\n{IGNORED}\n"
+        (node.home / "notify.properties").write_text(text)
+        node.run(f"echo {IGNORED} >> /etc/barnabas/notify.properties")
+        node.run("systemctl disable --now barnabas-notify.timer; systemctl stop barnabas-notify.service")
+        # What the timer has seen during the installation must not count.
+        node.run("rm -f /var/lib/barnabas-notify/notify.json; systemctl start barnabas-notify.service")
+        assert "nothing is wrong" in (journal := node.journal("barnabas-notify")), journal
     desk.run(f"barnabas topic create orders {ADMIN}; echo 'a private record' | barnabas produce orders {ADMIN}")
     desk.run(f"barnabas consume orders --group readers {ADMIN}; barnabas delayed enable orders {ADMIN}")
     assert rounds(0, 1, 2) == ["nothing is wrong\n"] * 3
@@ -130,17 +136,18 @@ def test_trouble_is_posted_once(site):
     sink |= {"http.api.url": "http://desk:8000/", "value.converter": "org.apache.kafka.connect.json.JsonConverter"}
     (desk.home / "sink.json").write_text(json.dumps({"name": "sink", "config": sink}))
     desk.run(f"barnabas connector create --file sink.json {ADMIN}")
-    eventually(lambda: rounds(0, 1, 2) and posts("connector"))
+    eventually(lambda: rounds(0, 1, 2) and posts("connector-failed"))
     assert "barnabas connector restart sink" in (desk.home / "requests").read_text()
 
-    nodes[0].power_off()
-    hosts[NODES[0]].vanish()
-    eventually(lambda: rounds(1, 2) and posts("fenced-broker"))
-    hosts[NODES[0]].return_to_network()
-    nodes[0].boot()
+    nodes[1].power_off()
+    hosts[NODES[1]].vanish()
+    eventually(lambda: rounds(0, 2) and posts("fenced-broker"))
+    assert f"broker 2 on {NODES[1]}: is fenced" in (desk.home / "requests").read_text()
+    hosts[NODES[1]].return_to_network()
+    nodes[1].boot()
     desk.run(f"until barnabas connector delete sink --yes {ADMIN}; do sleep 1; done")
     healthy(desk)
-    eventually(lambda: rounds(0, 1, 2) and posts("resolved fenced-broker") and posts("resolved connector"))
-    for problem in ("connector-failed connector sink", "fenced-broker broker 1"):
+    eventually(lambda: rounds(0, 1, 2) and posts("resolved fenced-broker") and posts("resolved connector-failed"))
+    for problem in ("connector-failed connector sink", "fenced-broker broker 2"):
         assert posts(problem) == [f"firing {problem}", f"resolved {problem}"]
     assert not any(word in (desk.home / "requests").read_text() for word in ("private", "the password"))

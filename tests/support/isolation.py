@@ -34,6 +34,7 @@ def _own_surroundings(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         for name in {name for name in os.environ if name.startswith("BARNABAS_")} - _FOR_TESTS:
             patch.delenv(name)
+        patch.setenv("DOCTOR_IGNORE", "disk-fills-up")  # this machine's own disk may be nearly full
         patch.setenv("XDG_CONFIG_HOME", str(config))
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         patch.chdir(tmp_path_factory.mktemp("working"))

@@ -1,4 +1,4 @@
-"""Each alert has a check of the doctor with the same severity and limits, or a reason why it has none."""
+"""Each alert has a check of the doctor, with the same severity and limits."""
 
 from __future__ import annotations
 
@@ -9,7 +9,17 @@ import pytest
 import yaml
 
 from barnabas.operations import doctor
-from barnabas.operations.doctor import certificates, mirrors, placement, refusals, tiers
+from barnabas.operations.doctor import (
+    certificates,
+    metric_rules,
+    mirrors,
+    nodes,
+    partitions,
+    placement,
+    refusals,
+    tiers,
+)
+from barnabas.operations.doctor.metric_rules import Kind
 
 FILE = Path(__file__).parents[2] / "deploy" / "prometheus" / "alerts.yml"
 RULES = {it["alert"].removeprefix("Barnabas"): it for it in yaml.safe_load(FILE.read_bytes())["groups"][0]["rules"]}
@@ -41,21 +51,39 @@ CHECKS = {
     "SqlQueryFails": ("query-failed", '"ERROR"}) > 0'),
     "SqlDegraded": ("sql-degraded", "> 0"),
     "SqlWithoutBrokers": ("service-{trouble.state}", "== 0"),
+    "DiskFillsUp": ("disk-fills-up", f"> {nodes._FILLING}"),
+    "GroupLag": ("large-lag", f"> {partitions._LARGE_LAG}"),
+    "AuditLogFails": ("audit-log-fails", "> 0"),
 }
 """The name of the check as the source has it, and the limits."""
-WITHOUT_CHECK = {
-    "it counts past events, and the doctor sees only the present": """UncleanElection IsrShrinks GroupRebalances
-        Elections ConnectionsRefused HandlerFails ServiceFails ConnectSkipsRecords RegistrySkipsRecords
-        StreamsSkipsRecords""",
-    "only the metrics have the figure": """SlowProduce EventLoopBusy SlowMetadata CannotCompact UnusableSettings
-        ConnectTaskWaits AuditLogFails""",
-    "each site chooses the limit, and the doctor's exit code must suit all": "GroupLag DiskFillsUp",
-    "the doctor does not ask Kubernetes": "OperatorCannotWatch ResourceNotReady",
+FROM_METRICS = {
+    "UncleanElection": "unclean-leader",
+    "IsrShrinks": "isr-shrinks",
+    "GroupRebalances": "group-rebalances",
+    "SlowProduce": "slow-produce",
+    "EventLoopBusy": "event-loop-busy",
+    "SlowMetadata": "slow-metadata",
+    "Elections": "frequent-elections",
+    "CannotCompact": "cannot-compact",
+    "UnusableSettings": "unusable-settings",
+    "ConnectionsRefused": "connections-refused",
+    "HandlerFails": "handler-fails",
+    "ConnectTaskWaits": "connector-waits",
+    "ConnectSkipsRecords": "connector-skips-records",
+    "ServiceFails": "service-fails",
+    "RegistrySkipsRecords": "registry-skips-records",
+    "StreamsSkipsRecords": "streams-skip-records",
+    "OperatorCannotWatch": "operator-cannot-watch",
+    "ResourceNotReady": "resource-not-ready",
 }
+LIMITS_OF_TWO_MINUTES = {"IsrShrinks": ("[10m])) > 10", 10 / 5), "GroupRebalances": ("> 0.1", 0.1 * 120)}
+"""The alert's limit, and what that makes in the two minutes between the readings that a rule compares."""
+SEVERITIES = {"critical": "ERROR", "warning": "WARNING"}
 
 
-def test_each_alert_has_a_check_or_a_reason():
-    assert sorted([*CHECKS, *" ".join(WITHOUT_CHECK.values()).split()]) == sorted(RULES)
+def test_each_alert_has_a_check():
+    assert sorted([*CHECKS, *FROM_METRICS]) == sorted(RULES)
+    assert sorted(FROM_METRICS.values()) == sorted(rule.check for rule in metric_rules.RULES)
 
 
 @pytest.mark.parametrize("alert", CHECKS)
@@ -63,6 +91,19 @@ def test_severity_and_limits_are_the_same(alert):
     (check, *limits), rule = CHECKS[alert], RULES[alert]
     # A repair that does not wait is a note, and the alert's metric leaves it out.
     source = SOURCE.replace(" if first.waits_for else Severity.NOTE", "")
-    severities = set(re.findall(rf'Severity\.(\w+),\s+f?"{re.escape(check)}"', source))
-    assert severities == {{"critical": "ERROR", "warning": "WARNING"}[rule["labels"]["severity"]]}
+    severities = set(re.findall(rf'Severity\.(\w+),(?:  #.*)?\s+f?"{re.escape(check)}"', source))
+    # A large lag that does not grow must not stop a rolling restart, which waits for the doctor's exit status.
+    assert severities == {"NOTE" if alert == "GroupLag" else SEVERITIES[rule["labels"]["severity"]]}
     assert all(re.search(rf"{re.escape(limit)}(\s|$)", rule["expr"]) for limit in limits)
+
+
+@pytest.mark.parametrize("alert", FROM_METRICS)
+def test_a_rule_reads_the_metrics_of_its_alert(alert):
+    [rule], expression = [it for it in metric_rules.RULES if it.check == FROM_METRICS[alert]], RULES[alert]["expr"]
+    assert rule.severity.name == SEVERITIES[RULES[alert]["labels"]["severity"]]
+    read = set(re.findall(r"barnabas_\w+", expression.partition("unless on")[0]))
+    assert read == {f"{name}_bucket" if rule.kind is Kind.SLOW else name for name in rule.metrics}
+    for label, starts in rule.only.items():
+        assert re.search(rf'{label}=~?"{re.escape("|".join(starts))}\.*"', expression)
+    text, limit = LIMITS_OF_TWO_MINUTES.get(alert, (f"> {rule.limit}", rule.limit))
+    assert (bool(re.search(rf"{re.escape(text)}(\s|$)", expression)), rule.limit) == (True, limit)

@@ -32,4 +32,6 @@ async def alarms(cluster: Cluster, host: str = "client-0") -> list[Finding]:
         mock.patch.object(log_dirs, "describe_log_dirs", partial(log_dirs.describe_log_dirs, wall_clock=right_time)),
     ):
         async with cluster.client(host) as client:
-            return [each for each in (await diagnose(Admin(client))).findings if each.severity is not Severity.NOTE]
+            found = (await diagnose(Admin(client))).findings
+    # A simulated disk keeps its huge size when a script takes away its free space.
+    return [each for each in found if each.severity is not Severity.NOTE and each.check != "disk-fills-up"]

@@ -136,6 +136,7 @@ class Machine:
         """`directory` is its root."""
         self._network, self._is_desk = network, reaches_others
         self._environment = {"PATH": _PATH, "SITE": str(site), "HOME": "/srv", "LANG": "C.UTF-8"}
+        self._environment["DOCTOR_IGNORE"] = "disk-fills-up"  # its disk is that of this machine
         self._group = _own_cgroup() / f"barnabas-test-{os.getpid()}-{next(_numbers)}"
         self._holder = None
         ending.callback(self.power_off)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+import time
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any
@@ -17,11 +18,17 @@ from barnabas.cli.connection.session import in_trio, with_admin
 from barnabas.cli.failures import EXIT_FAILED
 from barnabas.cli.terminal.output import show_json
 from barnabas.cli.terminal.wrapping import say
+from barnabas.client.admin import Admin
 from barnabas.client.errors import ClientError
+from barnabas.client.network.http_endpoint import HttpEndpoint
+from barnabas.operations.doctor import metric_readings
 from barnabas.operations.doctor.causes import causes
 from barnabas.operations.doctor.diagnosis import Diagnosis
+from barnabas.operations.doctor.examine import ignored_checks
 from barnabas.operations.doctor.finding import Finding, Severity
 from barnabas.operations.doctor.health import Health
+from barnabas.operations.doctor.metric_pages import pages_at, read_pages
+from barnabas.operations.doctor.metric_readings import Reading
 from barnabas.operations.doctor.services import ServiceReport, check_services
 from barnabas.operations.wording import counted
 
@@ -50,6 +57,9 @@ def doctor(
     bridge: Annotated[
         str | None, typer.Option(metavar="URL,...", help="HTTP bridges to check. Or BARNABAS_BRIDGE_URL.")
     ] = None,
+    metrics: Annotated[
+        str | None, typer.Option(metavar="URL,...", help="Nodes or other processes whose metrics to check.")
+    ] = None,
     authority: Annotated[
         Path | None, typer.Option("--ca-file", metavar="FILE", help="The CA that signed their certificates.")
     ] = None,
@@ -60,13 +70,15 @@ def doctor(
     """Check a cluster: what does not work, what the next failure would break, and what to do about it.
 
     It finds the services of `barnabas dev` by itself. Exits with 1 if there are errors or warnings.
+    It leaves out the checks that the variable DOCTOR_IGNORE lists.
     """
     asked = {"registry": registries, "connect": connect, "sql": sql, "console": console, "bridge": bridge}
     services = list(find_services(asked, authority, access))
+    pages = pages_at(metrics.split(",") if metrics else (), "--metrics")
     if between and sys.stderr.isatty():
         say(f"checking twice, {between:g} seconds apart", err=True)
     try:
-        diagnosis = with_admin(access, lambda admin: diagnose_with_applications(admin, between, access.timeout))
+        diagnosis = with_admin(access, lambda admin: _diagnose(admin, pages, between, access.timeout))
     except ClientError:
         if services:
             _show_services_alone(in_trio(check_services, services, access.timeout), as_json=as_json)
@@ -83,8 +95,17 @@ def doctor(
         raise typer.Exit(EXIT_FAILED)
 
 
+async def _diagnose(admin: Admin, pages: Mapping[str, HttpEndpoint], between: float, seconds: float) -> Diagnosis:
+    earlier = [Reading(time.monotonic(), (await read_pages(pages, seconds))[0])] if between else []
+    diagnosis = await diagnose_with_applications(admin, between, seconds)
+    figures, unread = await read_pages(pages, seconds)
+    found = metric_readings.check(earlier, Reading(time.monotonic(), figures))
+    return replace(diagnosis, findings=[*diagnosis.findings, *found, *unread])
+
+
 def _with_services(findings: Sequence[Finding], reports: Sequence[ServiceReport]) -> list[Finding]:
-    return Health([*findings, *(finding for report in reports for finding in report.findings)]).findings
+    found, ignored = [*findings, *(finding for report in reports for finding in report.findings)], ignored_checks()
+    return Health(each for each in found if not each.is_among(ignored)).findings
 
 
 def _show_services_alone(reports: Sequence[ServiceReport], *, as_json: bool) -> None:

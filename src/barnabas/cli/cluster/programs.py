@@ -46,5 +46,5 @@ def find_services(
 
 
 def finding_json(finding: Finding) -> dict[str, str]:
-    texts = {name: getattr(finding, name) for name in ("check", "entity", "problem", "why", "advice")}
+    texts = {name: getattr(finding, name) for name in ("check", "code", "entity", "host", "problem", "why", "advice")}
     return {"severity": finding.severity.value, **texts}

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from barnabas.client.admin import Admin
+from barnabas.net.addresses import host_of
 from barnabas.operations.doctor import (
     audit,
     backups,
@@ -100,7 +101,21 @@ def judge(seen: Examination) -> list[Finding]:
     if forbidden:
         found.append(_not_allowed(forbidden))
     found += [_not_checked(seen, what) for what in seen.failures if what not in forbidden]
-    return worst_first(found)
+    hosts = _hosts(seen)
+    return worst_first(
+        replace(each, host=hosts[each.entity]) if each.entity in hosts else each
+        for each in found
+        if not each.is_among(seen.ignored)
+    )
+
+
+def _hosts(seen: Examination) -> dict[str, str]:
+    """The host of each node, by its name as an entity."""
+    listeners = {} if seen.quorum is None else seen.quorum.listeners
+    return {
+        **{f"controller {node}": host_of(each) for node, own in listeners.items() for each in own},
+        **{f"broker {each.node.id}": each.node.host for each in seen.snapshot.cluster.brokers},
+    }
 
 
 def _not_checked(seen: Examination, what: str) -> Finding:

@@ -174,7 +174,13 @@ async def _examine_nodes(
         share_group_configs=groups,
         tiers=tuple(tiers),
         mirrors=tuple(mirrors),
+        ignored=ignored_checks(),
     )
+
+
+def ignored_checks() -> list[str]:
+    """Those in DOCTOR_IGNORE. Its name lacks BARNABAS_, because a node takes such a variable for a setting."""
+    return [each.strip() for each in os.environ.get("DOCTOR_IGNORE", "").split(",")]
 
 
 async def _certificate_ends(admin: Admin, brokers: Iterable[Node], configs: Settings) -> dict[int, CertificateEnd]:

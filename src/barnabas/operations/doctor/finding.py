@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
@@ -39,6 +39,19 @@ class Finding:
     """The brokers that explain this finding if they are unhealthy."""
     is_forbidden: bool = False
     """Whether it only says that the user lacks the permission for a check."""
+    several: str = ""
+    """What it is about, such as `topics`, if its check gathers any number of them in one finding."""
+    host: str = ""
+    """The host of the node that it is about, if that is known."""
+
+    @property
+    def code(self) -> str:
+        """Identifies the problem from one examination to the next, while its figures and its members change."""
+        return f"{self.check}:{self.several or self.entity}"
+
+    def is_among(self, names: Collection[str]) -> bool:
+        """Whether the names have its check, its code, or CHECK:ENTITY."""
+        return any(each in names for each in (self.check, self.code, f"{self.check}:{self.entity}"))
 
     def __str__(self) -> str:
         return f"{self.severity.value} {self.check}: {self.entity}: {self.problem}"
@@ -105,3 +118,5 @@ class Examination:
     """How many dead letters each topic of a queue has that were not replayed."""
     unserved: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The share groups without members whose jobs have waited long, each with the topics of these jobs."""
+    ignored: Collection[str] = ()
+    """The findings that the user does not want, as for `Finding.is_among`."""

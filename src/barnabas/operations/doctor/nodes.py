@@ -11,11 +11,13 @@ from typing import Final
 from barnabas.client.admin_types import BrokerDisks, ClockReading
 from barnabas.client.metadata import NO_LEADER
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
-from barnabas.operations.doctor.remedies import READ_LOG, SET_CLOCK, make_room
+from barnabas.operations.doctor.remedies import READ_LOG, SET_CLOCK, free_space, make_room
 from barnabas.operations.wording import bytes_text, counted, listed, named_brokers
 
 _APART_SECONDS: Final = 1.0
 """Clocks that are synchronised over the network differ by only milliseconds."""
+_FILLING: Final = 0.8
+"""The share of a disk from which its owner should plan for more room."""
 
 
 def check(seen: Examination) -> Iterator[Finding]:
@@ -36,6 +38,7 @@ def _injected(seen: Examination) -> Iterator[Finding]:
             f"requests fail on purpose: {listed(sorted({api for apis in failing.values() for api in apis}))}",
             "clients get errors, late answers or no answers",
             "`barnabas dev heal` ends it",
+            several="brokers",
         )
 
 
@@ -133,6 +136,7 @@ def _disks(seen: Examination) -> Iterator[Finding]:
                 ails=frozenset({broker}),
             )
         yield from _almost_full(seen, broker, disks)
+        yield from _filling(broker, disks)
     yield from _quarantined_logs(seen)
 
 
@@ -154,6 +158,23 @@ def _almost_full(seen: Examination, broker: int, disks: BrokerDisks) -> Iterator
         )
 
 
+def _filling(broker: int, disks: BrokerDisks) -> Iterator[Finding]:
+    known = (it for it in disks.log_directories if it.error is None and it.total_bytes > 0 and it.usable_bytes >= 0)
+    shares = {it.path: (1 - it.usable_bytes / it.total_bytes, it.usable_bytes) for it in known}
+    if filling := {path: it for path, it in shares.items() if it[0] > _FILLING and path not in disks.almost_full}:
+        yield Finding(
+            Severity.WARNING,
+            "disk-fills-up",
+            f"broker {broker}",
+            listed(
+                f"the disk of {path} is {share:.0%} full ({bytes_text(free)} free)"
+                for path, (share, free) in filling.items()
+            ),
+            "the broker refuses records shortly before a disk is full",
+            free_space(disks, max(filling, key=filling.__getitem__)),
+        )
+
+
 def _quarantined_logs(seen: Examination) -> Iterator[Finding]:
     found = {broker: disks.set_aside for broker, disks in sorted(seen.disks.items()) if disks.set_aside}
     if not found:
@@ -171,4 +192,5 @@ def _quarantined_logs(seen: Examination) -> Iterator[Finding]:
         "if the controllers lost metadata, restore it and restart the brokers, which then take their logs back; "
         f"otherwise, once the records are no longer needed, run `rm -r {first}` on the host of broker {min(found)}"
         + (", and likewise for the others" if len(logs) > 1 else ""),
+        several="brokers",
     )

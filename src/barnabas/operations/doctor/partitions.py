@@ -19,6 +19,7 @@ _SINK_SECONDS: Final = 180.0
 """A sink connector commits once a minute, so a lag of up to three minutes' records is no sign of trouble."""
 _LEAST_GROWTH: Final = 1
 """Records by which a group's lag must grow between two snapshots."""
+_LARGE_LAG: Final = 100_000
 _IF_IT_STANDS: Final = "check that they run and commit. If nobody needs the group, delete it"
 
 
@@ -32,6 +33,7 @@ def check(seen: Examination) -> Iterator[Finding]:
     yield from _beyond_ends(seen)
     yield from _falling_behind(seen)
     yield from _queues_falling_behind(seen)
+    yield from _far_behind(seen.snapshot)
 
 
 def _min_isr(seen: Examination, topic: TopicDescription) -> int:
@@ -182,6 +184,20 @@ def _falling_behind(seen: Examination) -> Iterator[Finding]:
             f"`barnabas group describe {shlex.quote(group)}` shows its members: "
             + (_IF_IT_STANDS if stands else "add more, up to one per partition, or speed them up"),
         )
+
+
+def _far_behind(now: Snapshot) -> Iterator[Finding]:
+    for kind, command, groups in (("group", "group", now.committed), ("share group", "share", now.share_groups)):
+        for group in sorted(groups.keys() - {PROGRESS_GROUP}):
+            if now.lag(group) > _LARGE_LAG:
+                yield Finding(
+                    Severity.NOTE,  # normal for a busy or a nightly group, and scripts wait for the exit status
+                    "large-lag",
+                    f"{kind} {group}",
+                    f"has a lag of {now.total(group)}",
+                    "its results are late; retention may delete records before the group reads them",
+                    f"`barnabas {command} describe {shlex.quote(group)}` shows its members and partitions",
+                )
 
 
 def _growth(group: str, before: Snapshot, now: Snapshot) -> str:

@@ -47,6 +47,7 @@ def check(seen: Examination) -> Iterator[Finding]:
             f"the default of {listed(names)} differs from that of {controller}",
             "the policy judges topics by the controller's defaults, but brokers apply their own",
             "give brokers and controllers the same defaults for topics in their properties files",
+            several="brokers",
         )
 
 

@@ -14,6 +14,10 @@ SET_CLOCK: Final = "synchronise the clock on the node's host: `timedatectl set-n
 
 
 def make_room(disks: BrokerDisks, directory: str) -> str:
+    return f"{free_space(disks, directory)}; producers then resume on their own"
+
+
+def free_space(disks: BrokerDisks, directory: str) -> str:
     """Leaves the topic to the user, because the command deletes records."""
     sizes: Counter[str] = Counter()
     for each in disks.log_directories:
@@ -22,5 +26,4 @@ def make_room(disks: BrokerDisks, directory: str) -> str:
     largest = "".join(f" ({topic} is the largest there)" for topic, _ in sizes.most_common(1))
     return (
         f"make room: enlarge the disk, or delete old records with `barnabas topic trim TOPIC --by-duration 1d`{largest}"
-        "; producers then resume on their own"
     )

@@ -33,6 +33,7 @@ def check(seen: Examination) -> Iterator[Finding]:
             f"no replica is known to be complete: {listed(names)}",
             f"the replicas compare their logs to find a leader, and wait for {waits_for}",
             advice(waiting),
+            several="partitions",
         )
     if possible := sorted(topic for topic, own in losses.items() if all(it.start >= it.end for it in own)):
         yield Finding(
@@ -42,6 +43,7 @@ def check(seen: Examination) -> Iterator[Finding]:
             "may have lost the newest records",
             "after a power cut or a lost disk, no broker knows how far these logs went",
             "`barnabas topic losses` lists the offsets. Check the applications, and run it with `--acknowledge`",
+            several="topics",
         )
     for topic, own in sorted(each for each in losses.items() if each[0] not in possible):
         yield Finding(

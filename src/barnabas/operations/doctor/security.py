@@ -61,6 +61,7 @@ def _salts(seen: Examination) -> Iterator[Finding]:
                 "can test guesses of the password against it",
                 f"set the password again, to a new one: `barnabas user set {min(users)}`, with each --mechanism that "
                 "`barnabas user list` shows",
+                several="users",
             )
 
 
@@ -79,6 +80,7 @@ def _permissions(seen: Examination) -> Iterator[Finding]:
             "workers that take Kafka's users, with their files and config providers",
             "set authorizer.class.name and super.users on all nodes, and grant access with "
             "`barnabas acl allow USER read --topic TOPIC` (docs/operate/security.md)",
+            several="brokers",
         )
 
 
@@ -100,6 +102,7 @@ def _differing(seen: Examination) -> Iterator[Finding]:
                 f"{name} differs from that of the other brokers",
                 "a user may do something at one broker and not at another, and nodes may refuse each other",
                 f"set the same {name} on all nodes; after each change, {RESTART}",
+                several="brokers",
             )
 
 
@@ -126,6 +129,7 @@ def _plain_text(seen: Examination) -> Iterator[Finding]:
             f"other machines can connect without encryption: {listed(addresses)}",
             "everybody on the network between them can read records and passwords, and change them",
             "let only your own hosts reach these ports, or encrypt the cluster: `barnabas secure init HOST...`",
+            several="brokers",
         )
 
 

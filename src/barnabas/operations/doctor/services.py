@@ -20,6 +20,7 @@ from barnabas.operations.doctor import jobs
 from barnabas.operations.doctor.certificates import ask_certificate_end, expiring
 from barnabas.operations.doctor.finding import Finding, Severity
 from barnabas.operations.doctor.health import not_checked, reason_line
+from barnabas.operations.doctor.metric_readings import Figures, figures_in
 from barnabas.operations.wording import counted, listed
 
 T = TypeVar("T")
@@ -38,6 +39,8 @@ class ServiceReport:
     url: str
     state: str = ""
     findings: list[Finding] = field(default_factory=list)
+    figures: dict[str, Figures] = field(default_factory=dict)
+    """Those of its metrics, under its name, if they were read."""
 
 
 class _Trouble(Exception):
@@ -100,7 +103,7 @@ class _Visit:
                 advice = "on a secure cluster, let Kafka's users log in instead; see docs/operate/services.md"
                 self.found(Severity.NOTE, "service-users-file", self.name, "has a file of users", why, advice)
             self.report.state = await check(self)
-            if reads_metrics and self._role in ("connect", "sql"):
+            if reads_metrics:
                 await self._read_metrics()
         except _Trouble as trouble:
             self.report.state = trouble.state
@@ -117,8 +120,12 @@ class _Visit:
         if response.status != 200:
             self.read(response, object)
         known = {(each.check, each.entity) for each in self.report.findings}
-        found = jobs.findings_in(response.body.decode(errors="replace"))
-        self.report.findings += [each for each in found if (each.check, each.entity) not in known]
+        page = response.body.decode(errors="replace")
+        self.report.findings += [each for each in jobs.findings_in(page) if (each.check, each.entity) not in known]
+        try:
+            self.report.figures[self.name] = figures_in(page, self.name)
+        except ValueError:
+            raise _Trouble("not checked", "has malformed metrics", "check the proxy before it", False) from None
 
     def found(self, severity: Severity, check: str, entity: str, problem: str, why: str, advice: str) -> None:
         self.report.findings.append(Finding(severity, check, entity, problem, why, advice))

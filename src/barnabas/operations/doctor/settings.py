@@ -65,6 +65,7 @@ def _single_replicas(seen: Examination, brokers: int) -> Iterator[Finding]:
             _add_replicas(seen, names, min(brokers, _ENOUGH))
             if brokers > 1
             else "fine for development; production needs three brokers and --replication-factor 3",
+            several="topics",
         )
 
 
@@ -80,6 +81,7 @@ def _internal_topics(seen: Examination, brokers: int) -> Iterator[Finding]:
             "they hold committed offsets and transactions: if one broker stops, its groups and transactions stop",
             f"{_add_replicas(seen, names, wanted)}; a new cluster has more with "
             "offsets.topic.replication.factor and transaction.state.log.replication.factor",
+            several="topics",
         )
 
 
@@ -136,6 +138,7 @@ def _min_isr(seen: Examination) -> Iterator[Finding]:
             "as soon as one broker is down, producers with acks=all are refused",
             f"`barnabas topic alter {first} --config min.insync.replicas={replicas - 1}`"
             + ("; better, a topic of three replicas and min.insync.replicas=2" if replicas < _ENOUGH else ""),
+            several="topics",
         )
     if loose:
         yield Finding(
@@ -145,6 +148,7 @@ def _min_isr(seen: Examination) -> Iterator[Finding]:
             f"min.insync.replicas is 1 with {_ENOUGH} replicas or more: {listed(loose)}",
             "an acknowledged record may exist on one broker only, and be lost with it",
             f"`barnabas topic alter {' '.join(loose[:_NAMED])} --config min.insync.replicas=2`",
+            several="topics",
         )
 
 
@@ -160,6 +164,7 @@ def _unclean(seen: Examination) -> Iterator[Finding]:
             f"this {UNCLEAN_LOSS}",
             f"`barnabas topic alter {' '.join(names[:_NAMED])} --config {name}=false`, unless availability "
             "matters more than records",
+            several="topics",
         )
 
 
@@ -177,6 +182,7 @@ def _defaults(seen: Examination, brokers: int) -> Iterator[Finding]:
                 f"{name} is {min(low.values())}",
                 "new topics get fewer replicas than this cluster could give them",
                 f"set {name}={wanted} in the nodes' properties files, or use --replication-factor for each topic",
+                several="brokers",
             )
 
 
@@ -191,6 +197,7 @@ def _unchecked_records(seen: Examination) -> Iterator[Finding]:
             f"{name} is batch",
             "a faulty producer can store records that no consumer can read",
             "remove the setting from their properties files",
+            several="brokers",
         )
 
 

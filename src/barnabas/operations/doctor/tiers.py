@@ -53,6 +53,7 @@ def _differing(seen: Examination) -> Iterator[Finding]:
             f"{_URL} is {url or 'not set'}, unlike on other brokers",
             "after a change of leader, the old records of a tiered topic may be unreadable",
             f"set the same {_URL} on all brokers; after each change, {RESTART}",
+            several="brokers",
         )
 
 

@@ -1,5 +1,5 @@
-"""Notifications: several hosts run the doctor, and together post each finding once when it lasts and once when it ends.
+"""Notifications: several hosts run the doctor, and one of them posts each finding when it lasts and when it ends.
 
-`settings` reads their file, `rules` decides what a host posts, and `messages` words it (all pure). `topic` tells the
-other hosts what was posted, `webhook` posts, and `round` does one run.
+`settings` declares their settings, `rules` decides what a host posts, and `messages` words it (all pure). `topic` tells
+the other hosts that this one works, `state_file` remembers, `webhook` posts, and `round` does one run.
 """

@@ -11,9 +11,9 @@ from typing import Final
 import msgspec
 
 from barnabas.operations.doctor.causes import Cause
-from barnabas.operations.doctor.finding import Severity
-from barnabas.operations.notify.rules import key_of
-from barnabas.operations.wording import counted
+from barnabas.operations.doctor.finding import Finding, Severity
+from barnabas.operations.notify.rules import Posted
+from barnabas.operations.wording import counted, listed
 
 _MAX_TEXT_BYTES: Final = 3500
 """Above 4,096 bytes ntfy makes an attachment of a message, and Slack splits one."""
@@ -24,18 +24,20 @@ _URL_SECRETS: Final = re.compile(r"(?<=://)[^/\s]*@|(?<=\w)\?\w+=\S+")
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """`ended` has keys of findings. A message without findings is a test."""
+    """`host` is the sender. A message without findings is a test."""
 
     cluster: str
     host: str
     begun: Sequence[Cause] = ()
-    ended: Sequence[str] = ()
+    ended: Sequence[Posted] = ()
 
     @property
     def title(self) -> str:
         counts = {"new problem": len(self.begun), "resolved problem": len(self.ended)}
         news = " and ".join(counted(count, noun) for noun, count in counts.items() if count)
-        return _clean(f"Barnabas at {self.cluster}: {news or 'a test of notifications'}")
+        hosts = [*(cause.finding.host for cause in self.begun), *(each.host for each in self.ended)]
+        place = f" on {listed(sorted(set(hosts)), most=3)}" if hosts and all(hosts) else ""
+        return _clean(f"Barnabas: {news or 'a test of notifications'}{place}")
 
     @property
     def text(self) -> str:
@@ -50,11 +52,15 @@ class Message:
     def _parts(self) -> Iterator[str]:
         for cause in self.begun:
             finding = cause.finding
-            lines = [f"{cause.severity.value}: {finding.entity}: {finding.problem}", f"why: {finding.why}"]
+            lines = [f"{cause.severity.value}: {_named(finding)}: {finding.problem}", f"why: {finding.why}"]
             lines += [f"do: {finding.advice}", *(f"so: {each}" for each in cause.summary()[:2])]
             yield "\n".join(map(_clean, lines))
-        for check, _, entity in (key.partition(":") for key in self.ended):
-            yield _clean(f"resolved: {entity}: {check}")
+        for each in self.ended:
+            yield _clean(f"resolved: {_named(each)}: {each.check}")
+
+
+def _named(finding: Finding | Posted) -> str:
+    return f"{finding.entity} on {finding.host}" if finding.host else finding.entity
 
 
 def encode(message: Message, webhook_format: str) -> tuple[list[tuple[str, str]], bytes]:
@@ -72,12 +78,12 @@ def encode(message: Message, webhook_format: str) -> tuple[list[tuple[str, str]]
 
 
 def _findings(message: Message) -> Iterator[dict[str, str]]:
+    names = ("code", "check", "entity", "host")
     for cause in message.begun:
-        texts = {name: _clean(getattr(cause.finding, name)) for name in ("check", "problem", "why", "advice")}
-        entity = _clean(key_of(cause.finding).partition(":")[2])  # as in the message of its end
-        yield {"status": "firing", "severity": cause.severity.value, "entity": entity, **texts}
-    for check, _, entity in (key.partition(":") for key in message.ended):
-        yield {"status": "resolved", "check": check, "entity": _clean(entity)}
+        texts = {name: _clean(getattr(cause.finding, name)) for name in (*names, "problem", "why", "advice")}
+        yield {"status": "firing", "severity": cause.severity.value, **texts}
+    for each in message.ended:
+        yield {"status": "resolved", **{name: _clean(getattr(each, name)) for name in names}}
 
 
 def _clean(line: str) -> str:

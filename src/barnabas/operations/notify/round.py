@@ -1,97 +1,100 @@
-"""One round on one host: shares the doctor's findings with the other hosts, and posts those that are due."""
+"""One round on one host: posts the findings that are due, and tells the other hosts that this one works."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
 
-import msgspec
 import trio
 
 from barnabas.client.admin import Admin
 from barnabas.client.errors import ClientError
+from barnabas.operations.doctor import metric_readings
 from barnabas.operations.doctor.causes import Cause
-from barnabas.operations.doctor.finding import Finding
+from barnabas.operations.doctor.finding import Finding, Severity
 from barnabas.operations.doctor.health import Health
-from barnabas.operations.notify import rules, topic, webhook
+from barnabas.operations.doctor.metric_readings import Reading
+from barnabas.operations.notify import rules, state_file, topic, webhook
 from barnabas.operations.notify.messages import Message, encode
-from barnabas.operations.notify.rules import Report, State, key_of, keys_of
+from barnabas.operations.notify.rules import Posted, Report, State
 from barnabas.operations.notify.settings import HEARTBEAT_URL, TOPIC, URL, NotifySettings
-
-_STATE_FILE: Final = "notify.json"
 
 
 @dataclass(frozen=True, slots=True)
 class Notifier:
-    """`cluster` and `host` are names for messages. `timeout` limits each step. `warn` gets lines for the log."""
+    """`cluster` and `host` are names for messages. `timeout` limits each step. `say` and `warn` get the log's lines.
+
+    Only this host watches `own_processes`, so it posts their problems even if it is not the first.
+    """
 
     settings: NotifySettings
     cluster: str
     host: str
     timeout: float
+    say: Callable[[str], None]
     warn: Callable[[str], None]
+    own_processes: Collection[str] = ()
 
     async def test(self) -> None:
         """Raises WebhookFailed."""
-        await self._post(Message(self.cluster, self.host))
+        await self._post((), ())
         await self._heartbeat()
 
-    async def run(self, admin: Admin | None, findings: Sequence[Finding], directory: Path) -> Message | None:
-        """Returns what it has posted. `admin` is None if no broker responds. Raises WebhookFailed and OSError.
+    async def run(self, admin: Admin | None, findings: Sequence[Finding], reading: Reading, directory: Path) -> None:
+        """`admin` is None if no broker responds. The time of `reading` is when the round began.
 
-        Only a round without an error calls the heartbeat URL.
+        Raises WebhookFailed and OSError. It then neither reports nor calls the heartbeat URL, so another host posts.
         """
-        settings, file, message = self.settings, directory / _STATE_FILE, None
-        problems = Health(each for each in findings if {each.check, key_of(each)}.isdisjoint(settings.ignored)).problems
+        settings, file = self.settings, directory / state_file.NAME
         state = self._load(file)
-        reports = None if admin is None else await self._share(admin, state, problems)
-        earlier = await self._earlier_hosts_up() if reports is None else len(settings.earlier_hosts)
-        turn = rules.turn_of(settings.takeover, earlier, is_shared=reports is not None)
-        state = rules.observe(state, problems, reports or (), now=time.time(), delay=settings.delay, turn=turn)
-        _save(file, state)  # first, so that a host that cannot remember a post does not repeat it in each round
-        begun, ended = rules.due(state, settings.delay)
-        if begun or ended:
-            message = Message(self.cluster, self.host, [it for it in problems if key_of(it.finding) in begun], ended)
-            await self._post(message)
-            state = rules.posted(state, [*begun, *ended])
-            _save(file, state)
-            if admin is not None and reports is not None:
-                await self._share(admin, state, problems)
-        await self._heartbeat()
-        return message
-
-    async def _share(self, admin: Admin, state: State, problems: Sequence[Cause]) -> list[Report] | None:
-        """All hosts' reports. None unless the topic also takes ours: else they cannot tell us of posts either."""
+        found = (*findings, *metric_readings.check(state.readings, reading))
+        health = Health(each for each in found if not each.is_among(settings.ignored))
+        for line in (health, *(cause.finding.code for cause in health.problems)):
+            self.say(str(line))
+        others = None if admin is None or not settings.other_hosts else await self._others(admin)
+        state = rules.observe(state, health.problems, others or (), time.time())
+        state = rules.with_reading(state, reading, settings.delay)
         try:
-            with trio.fail_after(2 * self.timeout):
-                reports = await topic.read_reports(admin, self.settings.host_count)
-                ledger = rules.merged([state.ledger, *(report.ledger for report in reports.values())])
-                own = Report(self.host, ledger, keys_of(problems))
-                await topic.write_report(admin, own)
+            state_file.save(file, state)
+        except OSError as error:
+            if rules.is_reminder_due(reading.at, settings.delay):
+                await self._post([Cause(self._cannot_save(file, error)), *health.problems], ())
+            raise
+        begun, ended = rules.due(state, health.problems, settings.delay)
+        if not rules.is_first(settings.earlier_hosts, others or ()):
+            begun = [cause for cause in begun if cause.finding.entity in self.own_processes]
+        if begun or ended:
+            self.say(f"posted: {(await self._post(begun, ended)).title}")
+            state_file.save(file, state := rules.posted(state, begun, ended))
+        if admin is not None and others is not None:
+            with self._using_topic():
+                await topic.write_report(admin, Report(settings.host, time.time(), frozenset(state.posted)))
+        await self._heartbeat()
+
+    async def _others(self, admin: Admin) -> list[Report] | None:
+        """The reports of the other hosts that work. None if the topic does not."""
+        settings = self.settings
+        with self._using_topic():
+            rounds = int(settings.takeover / rules.ROUND_SECONDS) + 2
+            reports = await topic.read_reports(admin, rounds * len(settings.hosts))
+            return rules.working(reports, settings.other_hosts, now=time.time(), takeover=settings.takeover)
+        return None
+
+    @contextmanager
+    def _using_topic(self) -> Iterator[None]:
+        try:
+            with trio.fail_after(self.timeout):
+                yield
         except (ClientError, trio.TooSlowError) as error:
             self.warn(f"cannot use the topic {TOPIC}, so hosts may repeat a message: {str(error) or 'no response'}")
-            return None
-        # Our own ledger is among them, because the state file may have been lost.
-        return [*(reports | {self.host: own}).values()]
 
-    async def _earlier_hosts_up(self) -> int:
-        up: list[str] = []
-
-        async def probe(host: str, port: int) -> None:
-            with trio.move_on_after(self.timeout):
-                if await _is_up(host, port):
-                    up.append(host)
-
-        async with trio.open_nursery() as nursery:
-            for address in self.settings.earlier_hosts:
-                nursery.start_soon(probe, *address)
-        return len(up)
-
-    async def _post(self, message: Message) -> None:
+    async def _post(self, begun: Sequence[Cause], ended: Sequence[Posted]) -> Message:
+        message = Message(self.cluster, self.host, begun, ended)
         await webhook.call(URL, self.settings.url, self.timeout, *encode(message, self.settings.format))
+        return message
 
     async def _heartbeat(self) -> None:
         if self.settings.heartbeat_url is not None:
@@ -99,26 +102,18 @@ class Notifier:
 
     def _load(self, file: Path) -> State:
         try:
-            return msgspec.json.decode(file.read_bytes(), type=State)
-        except FileNotFoundError:
-            return State()
-        except msgspec.DecodeError:
-            self.warn(f"{file} is corrupt, and is written anew")
+            return state_file.load(file)
+        except (OSError, ValueError) as error:
+            self.warn(f"cannot read {file}, and starts anew: {error}")
             return State()
 
-
-def _save(file: Path, state: State) -> None:
-    """Without a sync: after a power cut the topic still has the ledger."""
-    scratch = file.with_suffix(".new")
-    scratch.write_bytes(msgspec.json.encode(state))
-    scratch.replace(file)
-
-
-async def _is_up(host: str, port: int) -> bool:
-    """A host whose node is down refuses the connection. A host that is down itself does not respond."""
-    try:
-        await (await trio.open_tcp_stream(host, port)).aclose()
-    except OSError as error:
-        attempts = error.__cause__.exceptions if isinstance(error.__cause__, BaseExceptionGroup) else [error.__cause__]
-        return any(isinstance(each, ConnectionRefusedError) for each in attempts)
-    return True
+    def _cannot_save(self, file: Path, error: OSError) -> Finding:
+        return Finding(
+            Severity.WARNING,
+            "notifier-cannot-save",
+            "the notifier",
+            f"cannot write {file}: {error.strerror}",
+            "it forgets what it has posted, so it repeats all problems and never posts their end",
+            "make room on that disk, or give the folder to the notifier's user",
+            host=self.host,
+        )

@@ -8,7 +8,6 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from barnabas.client.errors import ConfigurationError
-from barnabas.net.addresses import parse_host_port
 from barnabas.service.settings import read_section, setting
 
 TOPIC: Final = "_barnabas-notify"
@@ -17,6 +16,7 @@ URL: Final = "notify.url"
 HEARTBEAT_URL: Final = "notify.heartbeat.url"
 HOST: Final = "notify.host"
 HOSTS: Final = "notify.hosts"
+METRICS: Final = "notify.metrics"
 _FORMATS: Final = ("slack", "ntfy", "json")
 
 
@@ -28,20 +28,22 @@ class NotifySettings:
     heartbeat_url: str | None = setting("The heartbeat's URL.", default=None, name=HEARTBEAT_URL, secret=True)
     format: str = setting("The form of the request.", default="", name="notify.format")
     host: str = setting("Which of the hosts this one is.", default="", name=HOST)
-    hosts: tuple[str, ...] = setting("A broker of each host that notifies.", default=(), name=HOSTS)
+    hosts: tuple[str, ...] = setting("The hosts that notify. The first that works posts.", default=(), name=HOSTS)
     delay: float = setting("How long a problem, or its end, must last.", default=300.0, name="notify.delay.ms")
-    takeover: float = setting("How long a host waits for the one before it.", default=180.0, name="notify.takeover.ms")
+    takeover: float = setting(
+        "For how long a host's report shows that it works.", default=180.0, name="notify.takeover.ms"
+    )
     ignored: tuple[str, ...] = setting("The checks that are not posted.", default=(), name="notify.ignore")
     applications: tuple[str, ...] = setting("Streams applications to check.", default=(), name="notify.applications")
+    metrics: tuple[str, ...] = setting("The processes whose metrics it reads.", default=(), name=METRICS, secret=True)
 
     @property
-    def earlier_hosts(self) -> list[tuple[str, int]]:
-        """Those that have their turn to post before this host."""
-        return [*map(parse_host_port, self.hosts[: self.hosts.index(self.host)])] if self.hosts else []
+    def earlier_hosts(self) -> tuple[str, ...]:
+        return self.hosts[: self.hosts.index(self.host)] if self.hosts else ()
 
     @property
-    def host_count(self) -> int:
-        return len(self.hosts) or 1
+    def other_hosts(self) -> tuple[str, ...]:
+        return tuple(each for each in self.hosts if each != self.host)
 
 
 def parse_settings(values: Mapping[str, str]) -> NotifySettings:
@@ -57,11 +59,6 @@ def parse_settings(values: Mapping[str, str]) -> NotifySettings:
         raise ConfigurationError(f"notify.format must be one of {', '.join(_FORMATS)}")
     if settings.hosts and settings.host not in settings.hosts:
         raise ConfigurationError(f"{HOST} must be one of {HOSTS}")
-    try:
-        for host in settings.hosts:
-            parse_host_port(host)
-    except ValueError:
-        raise ConfigurationError(f"{HOSTS} must be a list of HOST:PORT") from None
     return replace(settings, format=settings.format or _format_of(settings.url))
 
 

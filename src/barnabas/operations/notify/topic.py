@@ -1,4 +1,4 @@
-"""The topic in which each host reports, in each round, what it sees and what has been posted."""
+"""The topic in which each host reports, after each round that went well, what it has posted."""
 
 from __future__ import annotations
 
@@ -16,13 +16,11 @@ from barnabas.operations.notify.settings import TOPIC
 from barnabas.protocol.errors import ErrorCode
 
 _CONFIGS: Final = {"cleanup.policy": "delete", "retention.ms": "3600000", "segment.ms": "3600000"}
-"""Each report has the whole ledger, so old ones are not needed."""
-_ROUNDS: Final = 3
-"""The report of a host that has died counts for about so many rounds."""
+"""Only the reports of the last few minutes count."""
 
 
-async def read_reports(admin: Admin, host_count: int) -> dict[str, Report]:
-    """The latest report of each host that has reported lately. Creates the topic. Raises ClientError."""
+async def read_reports(admin: Admin, count: int) -> list[Report]:
+    """The reports among the last `count` records, the oldest first. Creates the topic. Raises ClientError."""
     tp = (TOPIC, 0)
     if (await admin.cluster.refresh([TOPIC])).topics[TOPIC].error == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
         created = (await admin.create_topics([NewTopic(TOPIC, 1, configs=_CONFIGS)]))[TOPIC]
@@ -30,15 +28,14 @@ async def read_reports(admin: Admin, host_count: int) -> dict[str, Report]:
             raise created
     if isinstance(end := (await admin.list_offsets({tp: "latest"}))[tp], ClientError):
         raise end
-    reports: dict[str, Report] = {}
+    reports: list[Report] = []
     # The start comes from the high watermark, and a foreign open transaction must not hide the reports.
     async with Consumer(admin.cluster, isolation_level="read_uncommitted", tracing=False) as consumer:
-        await consumer.assign({tp: max(end.offset - _ROUNDS * host_count, 0)}, stop_at_end=True)
+        await consumer.assign({tp: max(end.offset - count, 0)}, stop_at_end=True)
         async for columns in consumer.columns():
             for value in columns.values:
                 with suppress(msgspec.DecodeError):  # a foreign record must not stop notifications
-                    report = msgspec.json.decode(value or b"", type=Report)
-                    reports[report.host] = report
+                    reports.append(msgspec.json.decode(value or b"", type=Report))
     return reports
 
 

@@ -533,3 +533,36 @@ def test_a_running_group_that_commits_rarely_wakes_nobody(end, assigned, count):
         return Snapshot(taken, brokers(), (), {("t", 0): end}, {"g": {("t", 0): 0}}, assigned={"g": assigned})
 
     assert len([*partitions.check(Examination(look(10.0, end), look(0.0, end - 100), commit_seconds=180))]) == count
+
+
+def with_disk(free: int, size: int = 100_000, **more: object) -> dict[int, BrokerDisks]:
+    return {2: BrokerDisks([LogDirectoryDescription("/a", None, size, free, {("t", 0): 5})], **more)}  # type: ignore[arg-type]
+
+
+def test_a_disk_is_reported_with_its_host_while_it_still_takes_records() -> None:
+    (found,) = judge(seen(HEALTHY, disks=with_disk(9000)))
+    assert (found.severity, found.code, found.host) == (Severity.WARNING, "disk-fills-up:broker 2", "h")
+    assert found.problem.startswith("the disk of /a is 91% full")
+    assert "t is the largest" in found.advice
+    assert judge(seen(HEALTHY, disks=with_disk(20_001))) == judge(seen(HEALTHY, disks=with_disk(-1, -1))) == []
+    assert [it.check for it in judge(seen(HEALTHY, disks=with_disk(1, almost_full=["/a"])))] == ["full-log-directory"]
+
+
+@pytest.mark.parametrize(
+    ("name", "left"), [("disk-fills-up", 0), ("disk-fills-up:broker 2", 0), ("disk-fills-up:broker 1", 1), ("", 1)]
+)
+def test_a_finding_can_be_ignored(name: str, left: int) -> None:
+    assert len(judge(seen(HEALTHY, disks=with_disk(9000), ignored=[name]))) == left
+
+
+def test_a_code_stays_while_the_members_of_a_finding_change() -> None:
+    topics = [topic(name, partition(number)) for number, name in enumerate("abc", start=1)]
+    found = [it for count in (1, 2, 3) for it in judge(seen(*topics[:count])) if it.check == "one-replica"]
+    assert [each.entity for each in found] == ["topic a", "2 topics", "3 topics"]
+    assert {each.code for each in found} == {"one-replica:topics"}
+
+
+@pytest.mark.parametrize(("end", "expected"), [(100_000, []), (100_001, [("note", "large-lag", "group g")])])
+def test_a_large_lag_is_a_note(end: int, expected: list[tuple[str, str, str]]) -> None:
+    snapshot = Snapshot(0.0, brokers(), (HEALTHY,), {("t", 0): end}, {"g": {("t", 0): 0}})
+    assert told(list(partitions.check(Examination(snapshot)))) == expected

@@ -120,7 +120,9 @@ def test_findings_for_programs(run: Run, cluster: FakeCluster) -> None:
         ("warning", "under-replicated", "topic t"),
         ("warning", "fenced-broker", "broker 3"),
     ]
-    assert set(result.json["findings"][0]) == {"severity", "check", "entity", "problem", "why", "advice"}
+    first = result.json["findings"][0]
+    assert set(first) == {"severity", "check", "code", "entity", "host", "problem", "why", "advice"}
+    assert (first["code"], first["host"]) == ("unreachable-address:broker 2", "two")
     assert result.json["causes"] == [{"finding": 0, "consequences": []}, {"finding": 2, "consequences": [1]}]
 
 

@@ -165,6 +165,13 @@ def append(file, text):
         stream.write(text)
 
 
+def test_a_notifier_gets_the_password_for_the_metrics_of_its_node(secure, files):
+    secure("init", "a", "--notify", HOOK)
+    node, notifier = ((files / "a" / f"{name}.properties").read_text() for name in ("server", "notify"))
+    password = node.partition("barnabas.metrics.password=")[2].partition("\n")[0]
+    assert f"notify.metrics=http://notify:{password}@127.0.0.1:9292\n" in notifier
+
+
 def test_new_hosts_get_the_variables_and_the_timers_own_settings(secure, files):
     secure("init", "a", "--notify", HOOK, "--backup", "s3://bucket/shop")
     own = {"server.env": "A=1\n", "backup.env": "KEY=1\n", "notify.properties": "notify.ignore=one-replica\n"}

@@ -1,206 +1,239 @@
-"""A seeded model of three hosts that notify. One mishap happens at a time, and each must be posted and ended once."""
+"""Three hosts run their real rounds, with a topic, a webhook and clocks in memory. One mishap happens at a time."""
 
 from __future__ import annotations
 
+import errno
+import json
 import random
-from dataclasses import dataclass, field
+from contextlib import suppress
+from types import SimpleNamespace
 
 import pytest
 
+from barnabas.client.errors import TimedOut
 from barnabas.operations.doctor.finding import Finding, Severity
-from barnabas.operations.doctor.health import Health
-from barnabas.operations.notify import rules
-from barnabas.operations.notify.rules import Entry, Report, State
+from barnabas.operations.doctor.metric_readings import Reading
+from barnabas.operations.notify import round as rounds
+from barnabas.operations.notify import rules, state_file, topic, webhook
+from barnabas.operations.notify.settings import NotifySettings
 
-DELAY, TAKEOVER, HOSTS = 300.0, 180.0, (0, 1, 2)
-SEEDS = range(12)
-DISK, FENCED, DOWN, LOCAL = "full-log-directory:b", "fenced-broker:b", "cluster-unreachable:c", "mirror-lag:l"
+HOSTS = ("a", "b", "c")
+SEEDS = range(4)
+DISK, FENCED, DOWN = "disk-fills-up:broker 1", "fenced-broker:broker 1", "cluster-unreachable:the cluster"
 
 
-@dataclass
 class World:
-    """`sees(host)` gives the keys of a host's findings. A step is a second."""
+    """`counts` has the counters of each host's own process, by check."""
 
-    chance: random.Random
-    now: int = 0
-    dead: set = field(default_factory=set)
-    cut_off_from_webhook: set = field(default_factory=set)
-    topic_works: bool = True
-    topic: list = field(default_factory=list)
-    posts: list = field(default_factory=list)
+    def __init__(self, seed, folder, patch, delay=300.0):
+        self.chance, self.folder, self.delay = random.Random(seed), folder / str(seed), delay
+        self.dead, self.without_webhook, self.full, self.topic_works = set(), set(), set(), True
+        self.topic, self.posts, self.beats, self.now, self.host = [], [], set(), 0, ""
+        self.clocks = {host: 1.8e9 + self.chance.uniform(0, 5) for host in HOSTS}
+        self.counts = {host: {} for host in HOSTS}
+        for host in HOSTS:
+            (self.folder / host).mkdir(parents=True)
+        patch.setattr(rounds, "time", SimpleNamespace(time=self._time))
+        patch.setattr(topic, "read_reports", self._read)
+        patch.setattr(topic, "write_report", self._write)
+        patch.setattr(webhook, "call", self._call)
+        patch.setattr(state_file, "save", self._save)
 
-    def __post_init__(self):
-        self.states = dict.fromkeys(HOSTS, State())
-        self.phases = [self.chance.randrange(60) for _ in HOSTS]
-        self.clocks = [self.chance.uniform(1e9, 2e9) for _ in HOSTS]
-
-    def run(self, minutes, sees=lambda host: ()):
-        """Returns the posts of that time. A round's post comes a few seconds after it has read the topic."""
-        self.posts, end = [], self.now + 60 * minutes
-        for self.now in range(self.now, end, 60):  # noqa: B020
-            events = [
-                (self.phases[host] + late, late, host) for host in HOSTS if host not in self.dead for late in (0, 9)
-            ]
-            for second, is_post, host in sorted(events):
-                self._post(host, sees(host)) if is_post else self._observe(host, sees(host), self.now + second)
-        self.now = end
+    async def run(self, minutes, *codes):
+        """Returns the posts of that time, each as the sender, + or -, and the code."""
+        self.posts, self.beats = [], set()
+        findings = [Finding(Severity.ERROR, *code.split(":"), "", "", "") for code in codes]
+        for _ in range(minutes):
+            self.now += 60
+            for host in self.chance.sample(HOSTS, len(HOSTS)):
+                if host not in self.dead:
+                    await self._round(host, findings, None if DOWN in codes else object())
         return sorted(self.posts)
 
-    def _share(self, host, keys):
+    async def _round(self, host, findings, admin):
+        self.host, own = host, f"process {host}"
+        settings = NotifySettings("http://hook", "http://beat", "json", host, HOSTS, self.delay)
+        reading = Reading(self._time(), {own: {check: {own: (it, 0)} for check, it in self.counts[host].items()}})
+        notifier = rounds.Notifier(settings, "cluster", host, 600, str, str, [own])
+        with suppress(webhook.WebhookFailed, OSError):  # the timer starts the next round anyway
+            await notifier.run(admin, findings, reading, self.folder / host)
+
+    def _time(self):
+        return self.now + self.clocks[self.host]
+
+    async def _read(self, admin, count):
         if not self.topic_works:
-            return []
-        reports = {report.host: report for report in self.topic[-3 * len(HOSTS) :]}
-        ledger = rules.merged([self.states[host].ledger, *(each.ledger for each in reports.values())])
-        self.topic.append(Report(str(host), ledger, frozenset(keys)))
-        return [*(reports | {str(host): self.topic[-1]}).values()]
+            raise TimedOut("no leader")
+        return self.topic[-count:]
 
-    def _observe(self, host, keys, now):
-        problems = Health(Finding(Severity.ERROR, *key.split(":"), "", "", "") for key in keys).problems
-        earlier = host if self.topic_works else len(set(range(host)) - self.dead)
-        turn = rules.turn_of(TAKEOVER, earlier, is_shared=self.topic_works)
-        self.states[host] = rules.observe(
-            self.states[host], problems, self._share(host, keys), now=now + self.clocks[host], delay=DELAY, turn=turn
-        )
+    async def _write(self, admin, report):
+        self.topic.append(report)
 
-    def _post(self, host, keys):
-        begun, ended = rules.due(self.states[host], DELAY)
-        if (begun or ended) and host not in self.cut_off_from_webhook:
-            self.posts += [*(f"+{key}" for key in begun), *(f"-{key}" for key in ended)]
-            self.states[host] = rules.posted(self.states[host], [*begun, *ended])
-            self._share(host, keys)
+    async def _call(self, setting, url, seconds, headers=(), body=b""):
+        if not body:
+            self.beats.add(self.host)
+        elif self.host in self.without_webhook:
+            raise webhook.WebhookFailed("no response")
+        else:
+            signs = {"firing": "+", "resolved": "-"}
+            self.posts += [f"{self.host}{signs[it['status']]}{it['code']}" for it in json.loads(body)["findings"]]
 
-
-def everywhere(*keys):
-    return lambda host: keys
+    def _save(self, file, state, save=state_file.save):
+        if self.host in self.full:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        save(file, state)
 
 
-def a_lasting_problem(world):
-    assert world.run(5, everywhere(DISK)) == []
-    assert world.run(1, everywhere(DISK)) == [f"+{DISK}"]
-    assert world.run(world.chance.randint(1, 40), everywhere(DISK)) == []
-    assert world.run(8) == [f"-{DISK}"]
+async def a_lasting_problem(world):
+    assert await world.run(5, DISK) == []
+    assert await world.run(1, DISK) == [f"a+{DISK}"]
+    assert await world.run(world.chance.randint(1, 20), DISK) == []
+    assert await world.run(6) == [f"a-{DISK}"]
 
 
-def a_planned_reboot(world):
+async def a_planned_reboot(world):
+    assert await world.run(8, DISK) == [f"a+{DISK}"]
     world.dead = {world.chance.choice(HOSTS)}
-    assert world.run(world.chance.randint(1, 4), everywhere(FENCED)) == []
+    assert await world.run(world.chance.randint(1, 4), DISK, FENCED) == []
     world.dead = set()
+    assert await world.run(3, DISK) == []
+    assert await world.run(6) == [f"a-{DISK}"]
 
 
-def a_host_dies(world):
+async def a_host_dies(world):
     world.dead = {world.chance.choice(HOSTS)}
-    assert world.run(world.chance.randint(10, 60), everywhere(FENCED)) == [f"+{FENCED}"]
+    sender = min(set(HOSTS) - world.dead)
+    assert await world.run(6, FENCED) == [f"{sender}+{FENCED}"]
     world.dead = set()
-    assert world.run(12) == [f"-{FENCED}"]
+    assert await world.run(10, FENCED) == []
+    assert await world.run(6) == [f"{sender}-{FENCED}"]
 
 
-def the_sender_dies_before_the_end(world):
-    assert world.run(7, everywhere(DISK)) == [f"+{DISK}"]
-    world.dead = {0}
-    assert world.run(20) == [f"-{DISK}"]
+async def the_sender_dies(world):
+    assert await world.run(7, DISK) == [f"a+{DISK}"]
+    world.dead = {"a"}
+    assert await world.run(15, DISK) == [f"b+{DISK}"]
     world.dead = set()
+    assert await world.run(6) == [f"a-{DISK}", f"b-{DISK}"]
 
 
-def the_cluster_is_down(world):
-    assert world.run(7, everywhere(DISK)) == [f"+{DISK}"]
-    world.topic_works, world.dead = False, set(world.chance.sample(HOSTS, world.chance.randint(0, 2)))
-    assert world.run(6, everywhere(DOWN)) == [f"+{DOWN}"]
-    assert world.run(world.chance.randint(5, 25), everywhere(DOWN)) == []
-    world.topic_works, world.dead = True, set()
-    assert world.run(15) == [f"-{DOWN}", f"-{DISK}"]
+async def the_cluster_is_down(world):
+    assert await world.run(7, DISK) == [f"a+{DISK}"]
+    world.dead = set(world.chance.sample(HOSTS, world.chance.randint(0, 2)))
+    up = sorted(set(HOSTS) - world.dead)
+    assert await world.run(20, DOWN) == [f"{host}+{DOWN}" for host in up]
+    world.dead = set()
+    assert await world.run(6) == sorted([f"a-{DISK}", *(f"{host}-{DOWN}" for host in up)])
 
 
-def the_topic_fails_for_a_while(world):
+async def the_topic_fails(world):
     world.topic_works = False
-    assert world.run(world.chance.randint(12, 30), everywhere(DISK)) == [f"+{DISK}"]
+    assert await world.run(12, DISK) == [f"{host}+{DISK}" for host in HOSTS]
     world.topic_works = True
-    assert world.run(10, everywhere(DISK)) == []
-    assert world.run(8) == [f"-{DISK}"]
+    assert await world.run(6) == [f"{host}-{DISK}" for host in HOSTS]
 
 
-def the_webhook_fails(world):
-    world.cut_off_from_webhook = {0}
-    assert world.run(9, everywhere(DISK)) == [f"+{DISK}"]
-    world.cut_off_from_webhook = {1, 2}
-    assert world.run(8) == [f"-{DISK}"]
-    world.cut_off_from_webhook = set()
+async def the_first_host_cannot_post(world):
+    world.without_webhook = {"a"}
+    assert await world.run(9, DISK) == [f"b+{DISK}"]
+    world.without_webhook = set()
+    assert await world.run(6, DISK) == []
+    assert await world.run(6) == [f"b-{DISK}"]
 
 
-def one_host_sees_a_problem(world):
-    only = world.chance.choice(HOSTS)
-    assert world.run(40, lambda host: [LOCAL] * (host == only)) == [f"+{LOCAL}"]
-    assert world.run(8) == [f"-{LOCAL}"]
+async def a_host_cannot_save(world):
+    world.full = {"a"}
+    assert await world.run(5, DOWN) == [f"a+{DOWN}", "a+notifier-cannot-save:the notifier"]
+    assert world.beats == {"b", "c"}
+    world.full = set()
 
 
-def a_clock_jumps(world):
-    assert world.run(1, everywhere(DISK)) == []
-    world.clocks[world.chance.choice(HOSTS)] += world.chance.choice((-1, 1)) * 86400
-    assert world.run(2, everywhere(DISK)) == []
+async def one_request_fails_on_one_host(world):
+    host = world.chance.choice(HOSTS)
+    world.counts[host]["handler-fails"] = 1
+    assert await world.run(6) == [f"{host}+handler-fails:process {host}"]
+    assert await world.run(12) == [f"{host}-handler-fails:process {host}"]
+
+
+async def a_restart_shrinks_many_isrs(world):
+    world.counts["b"]["isr-shrinks"] = 60
+    assert await world.run(15) == []
+
+
+async def a_clock_jumps(world):
+    assert await world.run(1, DISK) == []
+    world.clocks[host := world.chance.choice(HOSTS)] += 86400
+    assert await world.run(2, DISK) == []
+    world.clocks[host] -= 86400
 
 
 MISHAPS = (
-    *(a_lasting_problem, a_planned_reboot, a_host_dies, the_sender_dies_before_the_end, the_cluster_is_down),
-    *(the_topic_fails_for_a_while, the_webhook_fails, one_host_sees_a_problem, a_clock_jumps),
+    *(a_lasting_problem, a_planned_reboot, a_host_dies, the_sender_dies, the_cluster_is_down, the_topic_fails),
+    *(the_first_host_cannot_post, a_host_cannot_save, one_request_fails_on_one_host, a_restart_shrinks_many_isrs),
+    a_clock_jumps,
 )
 
 
-def live(seed):
-    world = World(random.Random(seed))
+async def live(world):
     for mishap in world.chance.sample(MISHAPS, len(MISHAPS)):
-        mishap(world)
-        assert world.run(world.chance.randint(4, 15)) == [], mishap.__name__
+        assert await world.run(world.chance.randint(2, 8)) == [], mishap.__name__
+        await mishap(world)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_each_mishap_is_posted_and_ended_once(seed):
-    live(seed)
-
-
-def observe_with(change, observe=rules.observe):
-    return lambda state, problems, reports, **times: observe(*change(state, problems, reports, times), **times)
+async def test_each_mishap_is_posted_and_ended(seed, tmp_path, monkeypatch):
+    await live(World(seed, tmp_path, monkeypatch))
 
 
 BUGS = {
-    "all hosts have the same turn": ("turn_of", lambda *_, **__: 0.0),
-    "turns are as short without the topic": ("_UNSHARED_FACTOR", 1),
+    "each host is the first": ("is_first", lambda *_: True),
+    "an old report counts": ("working", lambda reports, *_, **__: [*{it.host: it for it in reports}.values()]),
     "an unseen finding has ended": ("_HIDING", {}),
     "a jump of the clock counts": ("_MAX_STEP_SECONDS", 1e9),
-    "the last ledger wins": ("merged", lambda ledgers: {k: v for each in ledgers for k, v in each.items()}),
-    "a post is forgotten": ("posted", lambda state, keys: state),
-    "the findings of other hosts do not count": (
-        "observe",
-        observe_with(lambda s, p, reports, _: (s, p, [Report(r.host, r.ledger, frozenset()) for r in reports])),
-    ),
-    "a new turn goes on with the old wait": (
-        "observe",
-        observe_with(lambda s, p, reports, times: (rules.replace(s, turn=times["turn"]), p, reports)),
-    ),
+    "a post is forgotten": ("posted", lambda state, *_: state),
+    "others' posts do not count": ("observe", lambda s, p, _, now, observe=rules.observe: observe(s, p, (), now)),
+    "a host that cannot save posts in each round": ("is_reminder_due", lambda *_: True),
+    "no reading is kept": ("with_reading", lambda state, reading, _: rules.replace(state, readings=[reading])),
 }
 
 
 @pytest.mark.parametrize("bug", BUGS)
-def test_the_model_finds_a_deliberate_bug(bug, monkeypatch):
+async def test_the_model_finds_a_deliberate_bug(bug, tmp_path, monkeypatch):
     monkeypatch.setattr(rules, *BUGS[bug])
     with pytest.raises(AssertionError):
-        list(map(live, SEEDS))
+        [await live(World(seed, tmp_path, monkeypatch)) for seed in SEEDS]
 
 
-def test_only_old_ended_entries_are_dropped():
-    ledger = rules.merged([{"open": Entry(1, 0), **{f"g{number}": Entry(2, number) for number in range(300)}}])
-    assert (len(ledger), "open" in ledger, "g299" in ledger) == (201, True, True)
+async def test_an_event_outlasts_a_long_delay(tmp_path, monkeypatch):
+    world = World(0, tmp_path, monkeypatch, delay=1200.0)
+    await world.run(1)
+    world.counts["a"]["handler-fails"] = 1
+    assert await world.run(21) == ["a+handler-fails:process a"]
 
 
 @pytest.mark.parametrize(
-    ("entities", "expected"),
+    "stored",
     [
-        (["2 topics", "3 topics", "9 topics"], ["topics"]),
-        (["brokers 1, 2", "brokers 1, 2, 3"], ["brokers"]),
-        (["2 partitions", "1 partition"], ["partitions"]),
-        (["topic a", "2 topics", "topic a"], ["topic a", "topics"]),
+        b'{"ledger":{"one-replica:topics":[1,9.5]},"waits":{"mirror-lag:link a":[0,60.0]},"turn":0.0,"last_round":9.5}',
+        b'{"posted":{"a',
+        b"\xff",
+        b"",
     ],
 )
-def test_a_problem_does_not_end_when_its_count_changes(entities, expected):
-    world = World(random.Random(0))
-    posts = [post for entity in entities for post in world.run(15, everywhere(f"one-replica:{entity}"))]
-    assert posts == [f"+one-replica:{each}" for each in expected]
-    assert world.run(15) == [f"-one-replica:{each}" for each in expected]
+async def test_the_file_of_the_previous_release_or_a_corrupt_one_stops_nothing(stored, tmp_path, monkeypatch):
+    world = World(0, tmp_path, monkeypatch)
+    (world.folder / "a" / state_file.NAME).write_bytes(stored)
+    await a_lasting_problem(world)
+
+
+def test_the_file_needs_no_new_block_for_a_new_state(tmp_path):
+    state_file.save(file := tmp_path / "state", rules.State())
+    before = file.stat()
+    for state in (rules.State(pending={f"check:topic {number}": 0.0 for number in range(1000)}), rules.State()):
+        state_file.save(file, state)
+        assert (state_file.load(file), file.stat().st_ino, file.stat().st_size) == (
+            state,
+            before.st_ino,
+            before.st_size,
+        )
+    assert before.st_blocks > 0
