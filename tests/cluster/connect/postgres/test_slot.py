@@ -3,9 +3,11 @@
 import pytest
 
 from barnabas.connect.api import ConnectError, FatalError
+from barnabas.connect.changes.headers import EPOCH
 from barnabas.connect.connectors.postgres import source
 from tests.support.connect.debezium.cases import ORDERS
 from tests.support.connect.debezium.in_a_driver import Watcher, summary
+from tests.support.connect.migrations.watching import REPAIRS, follows, look, settle
 from tests.support.logs import capture_logs
 from tests.support.waiting import eventually
 
@@ -101,12 +103,59 @@ def test_a_quiet_slot_follows_the_wal_of_other_databases(postgres, postgres_serv
 def test_a_gap_stops_the_task_unless_a_new_snapshot_is_allowed(postgres, mishap, said):
     offsets = stopped_before_a_change(postgres)
     mishap(postgres)
-    with Watcher(postgres, offsets=offsets) as watcher, pytest.raises(FatalError, match=said):
+    strict = {"offset.mismatch.strategy": "trust_offset"} if mishap is overtake else {}
+    with Watcher(postgres, strict, offsets=offsets) as watcher, pytest.raises(FatalError, match=said):
         watcher.poll()
     with Watcher(postgres, {"snapshot.mode": "when_needed"}, offsets=offsets) as watcher:
         watcher.poll_until(lambda: len(watcher.records) == 2)
         watcher.drain()
     assert [record.value["after"]["amount"] for record in watcher.records] == [9, 1]
+
+
+def restored_behind_its_slot(postgres):
+    """A connector as it was at a backup. The slot has since passed changes to a filled table and to an empty one."""
+    postgres.sql(ORDERS)
+    postgres.sql("CREATE TABLE later (id int PRIMARY KEY)")
+    with Watcher(postgres, REPAIRS) as before:
+        look(before)
+    postgres.sql("UPDATE orders SET amount = 9 WHERE id = 1; DELETE FROM orders WHERE id = 2")
+    postgres.sql("INSERT INTO later VALUES (1)")
+    overtake(postgres)
+    return before
+
+
+def test_a_connector_whose_slot_is_ahead_copies_its_tables_again(postgres):
+    before = restored_behind_its_slot(postgres)
+    with Watcher(postgres, REPAIRS, offsets=before.offsets) as watcher:
+        watcher.records = list(before.records)
+        watcher.poll(commit=False)
+        watcher.restart()
+        follows(watcher, ["INSERT INTO later VALUES (2)"])
+    old, new = (EPOCH.read(each.records[-1]) for each in (before, watcher))
+    assert new.era > old.era, "a sink that has seen a truncation since the backup skips the events of the old era"
+
+
+def test_a_table_that_is_too_large_for_that_repair_waits(postgres):
+    before = restored_behind_its_slot(postgres)
+    postgres.sql("INSERT INTO orders SELECT n, 'tea', 1 FROM generate_series(10, 30) n; ANALYZE")
+    with Watcher(postgres, REPAIRS | {"table.repair.max.rows": "10"}, offsets=before.offsets) as watcher:
+        assert {table: each.state for table, each in settle(watcher).items()} == {"orders": "waiting"}
+
+
+@pytest.mark.parametrize("settings", [{"table.repair.mode": "report"}, {"snapshot.include.collection.list": "a.b"}])
+def test_a_slot_that_is_ahead_stops_a_connector_that_may_not_repair_all_tables(postgres, settings):
+    offsets = stopped_before_a_change(postgres)
+    overtake(postgres)
+    with Watcher(postgres, REPAIRS | settings, offsets=offsets) as watcher, pytest.raises(FatalError, match="ahead"):
+        watcher.poll()
+
+
+def test_a_slot_that_another_connector_has_taken_further_is_left_to_it(postgres):
+    before = restored_behind_its_slot(postgres)
+    with Watcher(postgres) as other:
+        other.drain()
+        with Watcher(postgres, REPAIRS, offsets=before.offsets) as watcher, pytest.raises(FatalError, match="ahead"):
+            watcher.poll()
 
 
 def test_an_operator_may_accept_a_slot_that_is_ahead(postgres):

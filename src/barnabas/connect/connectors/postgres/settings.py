@@ -51,9 +51,10 @@ class PostgresSettings(CaptureSettings):
     slot_failover: bool = setting(
         "Whether standbys keep a copy of a new slot. It needs PostgreSQL 17.", default=False, group=_SLOT
     )
-    offset_mismatch_strategy: Literal["trust_offset", "trust_greater_lsn", "no_validation"] = setting(
-        "If the slot is ahead of the offset, trust_offset stops the task. The others accept the gap.",
-        default="trust_offset",
+    offset_mismatch_strategy: Literal["repair", "trust_offset", "trust_greater_lsn", "no_validation"] = setting(
+        "If the slot is ahead of the offset, repair copies the tables again where table.repair.mode allows that. "
+        "Otherwise it stops the task, as trust_offset does. The others accept the gap.",
+        default="repair",
         group=_SLOT,
     )
     publication_name: str = setting("The publication to read.", default="dbz_publication", group=_SLOT)

@@ -110,7 +110,7 @@ def gap(slot: Slot | None, position: Position | None, settings: PostgresSettings
         return f"the offset {lsn_text(position.lsn)} lies beyond this server's WAL, as after a restore"
     if is_overtaken(slot, position):
         overtaken = f"{name} is at {lsn_text(slot.confirmed)}, ahead of the offset {lsn_text(position.lsn)}"
-        if settings.offset_mismatch_strategy == "trust_offset":
+        if settings.offset_mismatch_strategy in ("repair", "trust_offset"):
             return overtaken
         _log.warning("changes may be missing", reason=overtaken)
     return None

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from psycopg import sql
 
 from barnabas.connect.api import ConnectError, FatalError, Offsets, SettingError
+from barnabas.connect.connectors.capture.repair.causes import GAP
 from barnabas.connect.connectors.capture.task import CaptureSource, Stopping
 from barnabas.connect.connectors.postgres.catalog import Catalog
 from barnabas.connect.connectors.postgres.cautions import unpublished_operations, warn_of_gaps, warn_of_settings
@@ -28,6 +29,7 @@ from barnabas.connect.connectors.postgres.renames import Renames
 from barnabas.connect.connectors.postgres.schema_watcher import SchemaWatcher
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.connectors.postgres.slot import (
+    Slot,
     create_slot,
     create_temporary_slot,
     current_timeline,
@@ -48,6 +50,7 @@ Batches: TypeAlias = Generator[tuple[list[SourceRecord], Position], None, None]
 _LEAVING_SECONDS: Final = 10.0
 _SLOT_IS_GONE: Final = (psycopg.errors.UndefinedObject, psycopg.errors.ObjectNotInPrerequisiteState)
 """The same task must meet that gap. A new one would not know of an earlier gap, and could take snapshots for ever."""
+_KEEP_MORE: Final = "Raise max_slot_wal_keep_size"
 _AFTER_A_GAP: Final = (
     "Changes may be missing from the topics. To begin anew, drop the slot if it exists. Then set "
     "snapshot.mode=when_needed, or reset the connector's offsets. "
@@ -170,7 +173,8 @@ class PostgresSource(CaptureSource[PostgresSettings]):
         with self._connect(for_replication=True) as replication:
             slot, position = find_slot(connection, name), self._position
             was_published, timeline = has_publication(connection, self.settings), current_timeline(replication)
-            reason = gap(slot, position, self.settings)
+            repairs = slot is not None and position is not None and self._can_repair(slot, position)
+            reason = None if repairs else gap(slot, position, self.settings)
             if position is not None and not reason:
                 reason = fork(replication, position, self._timeline, timeline)
             if position is not None and not reason and not was_published:
@@ -179,7 +183,10 @@ class PostgresSource(CaptureSource[PostgresSettings]):
                 self._accept_gap(reason)
                 position = None
             elif slot is not None and position is not None and is_overtaken(slot, position):
-                self._envelopes.ledger.doubt_all()
+                if repairs:
+                    position = self._skip_to(slot, position, connection)
+                else:
+                    self._envelopes.ledger.doubt_all()
             if slot is not None and slot.is_lost:
                 drop_slot(replication, name)
                 slot = None
@@ -223,10 +230,32 @@ class PostgresSource(CaptureSource[PostgresSettings]):
     def _accepts_gaps(self) -> bool:
         return self.settings.snapshot_mode in ("when_needed", "always") or self.settings.slot_drop_on_stop
 
+    def _can_repair(self, slot: Slot, position: Position) -> bool:
+        """Whether snapshots can make up for the changes that the slot has passed, as after a restore of the offsets.
+
+        A slot that is active has another reader, and two that repair would take it from each other in turns.
+        """
+        settings = self.settings
+        covers_all = not (self.sends_messages or settings.snapshot_include_collection_list)
+        may_repair = settings.offset_mismatch_strategy == "repair" and self._envelopes.ledger.mode == "repair"
+        is_usable = not (slot.is_lost or slot.is_active or self._is_after_gap)
+        return is_overtaken(slot, position) and may_repair and covers_all and is_usable and not self._accepts_gaps
+
+    def _skip_to(self, slot: Slot, position: Position, connection: Connection) -> Position | None:
+        """The stream goes on from the slot, beside incremental snapshots. An unfinished first one begins again."""
+        tables = {leaf.table for leaf in self._coverage.poll(connection).leaves}
+        self._begin_anew(f"the replication slot {self.settings.slot_name} is ahead of the offset", _KEEP_MORE)
+        if position.snapshot is not None:
+            return None
+        for table in sorted(tables):  # even one that was empty at the offset
+            self._envelopes.ledger.add_cause(table, GAP._replace(adds_rows=True))
+        self._position = Position(slot.confirmed)
+        return self._position
+
     def _accept_gap(self, reason: str) -> None:
         if not self._accepts_gaps:
             raise FatalError(f"Cannot go on: {reason}. {_AFTER_A_GAP}")
-        self._begin_anew(reason, "Raise max_slot_wal_keep_size")
+        self._begin_anew(reason, _KEEP_MORE)
 
     def _catch_up(self, position: Position, snapshot: Snapshot) -> Batches:
         if position.lsn < snapshot.lsn:
