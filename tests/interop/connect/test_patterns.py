@@ -7,13 +7,17 @@ import pytest
 from pyiceberg.catalog.sql import SqlCatalog
 
 from barnabas.connect import Schema, SinkRecord
+from barnabas.connect.api.comparison import Incomparable
 from barnabas.connect.changes.decoder import EventDecoder, Pattern
 from barnabas.connect.changes.headers import COLUMNS, COPY, Form, LatestSnapshot, SourceColumn
 from barnabas.connect.connectors.clickhouse import values as clickhouse_values
+from barnabas.connect.connectors.clickhouse.stored_rows import ClickHouseTargetTables
 from barnabas.connect.connectors.iceberg import rows as iceberg_rows
 from barnabas.connect.connectors.iceberg.sink import IcebergSink
+from barnabas.connect.connectors.iceberg.stored_rows import IcebergTargetTables
 from barnabas.connect.connectors.sql import statements
 from barnabas.connect.connectors.sql.sink import SqlSink
+from barnabas.connect.connectors.sql.stored_rows import SqlTargetTables
 from barnabas.connect.driver import SinkDriver
 from tests.support.connect.captured import MICROS, PRICE, ZONED
 from tests.support.connect.clickhouse.servers import Database, running
@@ -126,6 +130,31 @@ def test_together_is_as_one_by_one(sink, request, monkeypatch):
     for module in clickhouse_values, iceberg_rows:
         monkeypatch.setattr(module, "usual_instant", lambda _: None)
     assert (rows, refused) == copied(target)
+
+
+@pytest.mark.parametrize(
+    ("sink", "reader"),
+    [("postgresql", SqlTargetTables), ("iceberg", IcebergTargetTables), ("clickhouse", ClickHouseTargetTables)],
+)
+def test_a_comparison_expects_the_same_rows_together_as_one_by_one(sink, reader, request):
+    def expected(*lists):
+        try:
+            return sorted(repr(sorted(row.items())) for records in lists for row in table.written(records))
+        except Incomparable as error:
+            return str(error)
+
+    usual, *odd = batches()
+    with request.getfixturevalue(sink)() as (driver, _):
+        driver.put(usual)
+        driver.flush()
+        tables = reader(driver.task.settings, lambda path: path)
+        try:
+            table = tables.target_table(*tables.targets(usual[0]), usual[0])
+            assert expected(usual) == sorted(repr(sorted(row.items())) for page in table.stored() for row in page)
+            for batch in odd:
+                assert expected(batch) == expected(*([it] for it in batch))
+        finally:
+            tables.stop()
 
 
 def test_keys_that_only_the_server_takes_for_equal_may_share_a_batch(postgres):

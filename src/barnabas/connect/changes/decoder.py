@@ -6,7 +6,8 @@ checks of schemas and headers. A `Pattern` then recognises the others, of which 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import takewhile
 from typing import Any, Final, Literal
 
 from msgspec import Struct
@@ -71,6 +72,21 @@ class Pattern:
             if value is None or value != row[name] or type(value) is not type(row[name]):
                 return None
         return row if self._is_plain_write is None or self._is_plain_write(row) else None
+
+    def rows_from(self, records: Sequence[SinkRecord], start: int) -> list[dict[str, Any]]:
+        """The rows of the records from `start` on, up to the first that is unlike."""
+        return list(takewhile(bool, (self.row_of(records[at]) or {} for at in range(start, len(records)))))
+
+
+def runs_alike(
+    records: Sequence[SinkRecord], pattern_of: Callable[[SinkRecord], Pattern | None]
+) -> Iterator[tuple[Sequence[SinkRecord], list[dict[str, Any]]]]:
+    """Neighbours that differ only in their values, with their rows. A record that is like no other has no rows."""
+    at = 0
+    while at < len(records):
+        pattern = pattern_of(records[at]) if at + 1 < len(records) else None
+        rows = pattern.rows_from(records, at) if pattern else []
+        yield records[at : (at := at + (len(rows) or 1))], rows if len(rows) > 1 else []
 
 
 class EventDecoder:

@@ -13,7 +13,7 @@ import trio
 
 from barnabas.connect.api import RetriableError
 from barnabas.connect.api.comparison import UNFIT, Cells, Incomparable
-from barnabas.connect.changes.decoder import EventDecoder
+from barnabas.connect.changes.decoder import EventDecoder, runs_alike
 from barnabas.connect.connectors.clickhouse.mirror import row_of
 from barnabas.connect.connectors.clickhouse.server import Server, ServerError
 from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
@@ -130,27 +130,31 @@ class ClickHouseTargetTable:
 
     def written(self, records: Sequence[SinkRecord]) -> list[Cells]:
         rows = list[dict[str, Any]]()
-        for event in map(self._decoder.decode, records):
-            if event.action == "truncate":
+        for run, alike in runs_alike(records, lambda it: self._decoder.pattern(self._decoder.decode(it))):
+            if (event := self._decoder.decode(run[0])).action == "truncate":
                 raise Incomparable("the source's table was truncated meanwhile; try again")
             if event.action in ("write", "delete"):
                 values, schema, _ = row_of(event, self._settings.round_fields, _ignore)
-                rows.append(self._fit({name: it for name, it in values.items() if name not in event.missing}, schema))
+                values = {name: it for name, it in values.items() if name not in event.missing}
+                layout = self._layout(tuple(values), schema)
+                rows += (self._fit(layout, it) for it in alike or [values])
         for name in self.key:
             for row, text in zip(rows, self._texts(name, [it[name] for it in rows]), strict=True):
                 row[name] = text
         return rows
 
-    def _fit(self, values: dict[str, Any], schema: Schema | None) -> dict[str, Any]:
-        settings, shape = self._settings, (schema, tuple(values))
-        if (layout := self._layouts.get(shape)) is None:
-            layout = Layout(self._table, shape[1], schema, settings.round_fields, skips=settings.skips_unknown_fields)
-            self._layouts[shape] = layout
-        cells = dict[str, Any]()
+    def _layout(self, names: tuple[str, ...], schema: Schema | None) -> Layout:
+        settings = self._settings
+        if (layout := self._layouts.get((schema, names))) is None:
+            layout = Layout(self._table, names, schema, settings.round_fields, skips=settings.skips_unknown_fields)
+            self._layouts[schema, names] = layout
+        return layout
+
+    def _fit(self, layout: Layout, values: dict[str, Any]) -> dict[str, Any]:
         try:
-            cells.update(layout.cells(values))
+            cells: dict[str, Any] = layout.cells(values)
         except DataError:
-            cells.update(layout.cells({name: values[name] for name in self.key}))
+            cells = layout.cells({name: values[name] for name in self.key})
             for name in values.keys() - cells.keys():
                 try:
                     cells.update(layout.cells({name: values[name]}))

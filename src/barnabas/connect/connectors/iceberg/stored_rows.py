@@ -13,7 +13,9 @@ from pyiceberg.manifest import DataFileContent
 from pyiceberg.table import Table
 
 from barnabas.connect.api.comparison import UNFIT, Cells, Incomparable
+from barnabas.connect.changes.decoder import runs_alike
 from barnabas.connect.changes.headers import COLUMNS
+from barnabas.connect.connectors.exact import known_schema
 from barnabas.connect.connectors.iceberg.catalogs import asking_the_catalog, open_catalog
 from barnabas.connect.connectors.iceberg.columns import arrow_schema
 from barnabas.connect.connectors.iceberg.mirror.files import Files, optional
@@ -22,9 +24,12 @@ from barnabas.connect.connectors.iceberg.mirror.snapshots import Snapshots
 from barnabas.connect.connectors.iceberg.mirror.target import Mirror, id_columns
 from barnabas.connect.connectors.iceberg.patches import patch_pyiceberg
 from barnabas.connect.connectors.iceberg.retyping import retype
+from barnabas.connect.connectors.iceberg.rows import texts_of
 from barnabas.connect.connectors.iceberg.settings import IcebergSettings
 from barnabas.connect.connectors.iceberg.sink import IcebergSink
 from barnabas.connect.data import DataError, SinkRecord
+
+_MISFITS: Final = (pyarrow.ArrowException, OverflowError, UnicodeError)
 
 
 class IcebergTargetTables(IcebergSink):
@@ -79,6 +84,28 @@ class IcebergTargetTable(Mirror):
                     yield from map(_cells, files.rows(file, list(self._names), index.live_positions(path)))
 
     def written(self, records: Sequence[SinkRecord]) -> list[Cells]:
+        found, single = list[Cells](), list[SinkRecord]()
+        for run, rows in runs_alike(records, self._edits.pattern):
+            if rows and (cells := self._written_alike(run[0], rows)):
+                found += cells
+            else:
+                single += run
+        return found + self._written_each(single)
+
+    def _written_alike(self, first: SinkRecord, rows: Sequence[dict[str, Any]]) -> list[Cells] | None:
+        """For the rows of records like the first. None if `_written_each` has to look at them."""
+        record = self._edits.of(first).row
+        with asking_the_catalog():
+            fitting, rest = self._fit(record)
+        if rest or self._partitioning.checks_rows:
+            return None
+        try:
+            columns = self._row_maker(known_schema(record), texts_of(record)).columns(rows)
+            return _cells(pyarrow.table(columns, schema=self._schema).select(list(fitting))) if columns else None
+        except (DataError, *_MISFITS):
+            return None
+
+    def _written_each(self, records: Sequence[SinkRecord]) -> list[Cells]:
         rows, others = list[dict[str, Any]](), list[Cells]()
         with asking_the_catalog():
             for edit in map(self._edits.of, records):
@@ -92,7 +119,7 @@ class IcebergTargetTable(Mirror):
                     others.append(rest)
         try:
             stored = _cells(pyarrow.Table.from_pylist(rows, self._schema))
-        except (pyarrow.ArrowException, OverflowError, UnicodeError):
+        except _MISFITS:
             raise Incomparable("a column of the copy cannot hold a value of the source") from None
         return [{name: it[name] for name in row} | rest for row, it, rest in zip(rows, stored, others, strict=True)]
 

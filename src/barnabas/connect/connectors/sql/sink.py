@@ -195,13 +195,12 @@ class SqlSink(TargetTableSink, Sink[SinkSettings]):
     def _events(self, records: Sequence[SinkRecord]) -> Iterator[_Event]:
         at = 0
         while at < len(records):
-            event, followers = self._event(records[at]), list[tuple[SinkRecord, dict[str, Any]]]()
+            event = self._event(records[at])
             at += 1
             if event is not None:
                 pattern = self._changes.pattern(event.record, event.change) if at < len(records) else None
-                while pattern and at < len(records) and (row := pattern.row_of(records[at])):
-                    followers.append((records[at], row))
-                    at += 1
+                rows = pattern.rows_from(records, at) if pattern else []
+                followers = list(zip(records[at : (at := at + len(rows))], rows, strict=True))
                 yield event._replace(followers=followers) if followers else event
 
     def _event(self, record: SinkRecord) -> _Event | None:

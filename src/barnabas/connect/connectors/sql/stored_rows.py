@@ -13,6 +13,7 @@ from typing import Any, Final
 from sqlalchemy import exc
 
 from barnabas.connect.api.comparison import UNFIT, Cells, Incomparable
+from barnabas.connect.changes.decoder import Pattern, runs_alike
 from barnabas.connect.connectors.sql.changes import Change, Changes
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
 from barnabas.connect.connectors.sql.layout import (
@@ -110,12 +111,35 @@ class SqlTargetTable(Tables):
 
     def written(self, records: Sequence[SinkRecord]) -> list[Cells]:
         alike: dict[tuple[tuple[str, ...], tuple[tuple[str, object], ...]], list[Values]] = {}
-        for change in filter(None, map(self._changes.of, records)):
-            if change.action == "truncate":
-                raise Incomparable("the source's table was truncated meanwhile; try again")
-            fitting, others = self._fit(change)
-            alike.setdefault((tuple(fitting), tuple(others.items())), []).append(tuple(fitting.values()))
+        for run, rows in runs_alike(records, self._pattern):
+            if rows and (columns := self._fit_columns(run[0], rows)):
+                alike.setdefault((tuple(columns), ()), []).extend(zip(*columns.values(), strict=True))
+                continue
+            for change in filter(None, map(self._changes.of, run)):
+                if change.action == "truncate":
+                    raise Incomparable("the source's table was truncated meanwhile; try again")
+                fitting, others = self._fit(change)
+                alike.setdefault((tuple(fitting), tuple(others.items())), []).append(tuple(fitting.values()))
         return [row | dict(others) for (names, others), rows in alike.items() for row in self._as_stored(names, rows)]
+
+    def _pattern(self, record: SinkRecord) -> Pattern | None:
+        change = self._changes.of(record)
+        return change and self._changes.pattern(record, change)
+
+    def _fit_columns(self, first: SinkRecord, rows: Sequence[dict[str, Any]]) -> dict[str, list[Any]] | None:
+        """What `_fit` gives for the rows of records like the first. None if the table cannot take all their values."""
+        change = self._changes.of(first)
+        assert change is not None
+        (fitting, others), columns = self._fit(change), dict[str, list[Any]]()
+        for name in () if others else fitting:
+            write, field, values = self._writers[name], change.fields[name], [row.get(name) for row in rows]
+            try:
+                columns[name] = write.quickly(field, values) or [write(field._replace(value=it)) for it in values]
+            except ValueError:
+                return None
+            if self._layout.columns[self._known_as(name)].is_required and None in columns[name]:
+                return None
+        return columns or None
 
     def _fit(self, change: Change) -> tuple[dict[str, Any], Cells]:
         """What the driver would get for each field, and the cells of the fields that the target table cannot take."""
@@ -196,5 +220,8 @@ def _cells(columns: Sequence[Column], rows: Iterable[Sequence[Any]]) -> list[Cel
     free = [each.name for each in columns if each.type.family == "decimal" and each.type.scale is None]
     for row in rows:
         cells = dict(zip(names, row, strict=True))
-        found.append(cells | {it: cells[it].rstrip("0").rstrip(".") for it in free if "." in str(cells[it])})
+        for name in free:
+            if "." in str(cells[name]):
+                cells[name] = cells[name].rstrip("0").rstrip(".")
+        found.append(cells)
     return found

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from array import array
+from ast import literal_eval
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final
@@ -60,7 +61,7 @@ class Differences:
                 stored[key] = None
                 continue
             stored[key] = None
-            keys.append(json.loads(key))
+            keys.append(literal_eval(key))
         return keys
 
     def _take(self, keys: Sequence[str]) -> dict[str, bytes | None]:
@@ -92,7 +93,7 @@ class Differences:
     def first(self, target: str, kind: str, most: int) -> list[tuple[list[str], list[str]]]:
         """Keys, each with the columns that differ."""
         query = "SELECT key, columns FROM found WHERE target = ? AND kind = ? ORDER BY rowid LIMIT ?"
-        return [(json.loads(key), json.loads(columns)) for key, columns in self._run(query, [target, kind, most])]
+        return [(literal_eval(key), json.loads(columns)) for key, columns in self._run(query, [target, kind, most])]
 
     def _record(self, key: str, kind: str, columns: Sequence[str] = ()) -> None:
         self._run("INSERT INTO found VALUES (?, ?, ?, ?)", [self._target, key, kind, json.dumps(columns)])
@@ -102,7 +103,7 @@ class Differences:
 
 
 def _key(table: TargetTable, row: Cells) -> str:
-    return json.dumps([it.hex() if isinstance(it, bytes) else str(it) for it in map(row.get, table.key)])
+    return repr([it.hex() if isinstance(it, bytes) else str(it) for it in map(row.get, table.key)])
 
 
 def _sums(values: Iterable[object]) -> bytes:
