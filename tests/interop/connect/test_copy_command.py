@@ -193,6 +193,19 @@ def test_a_partitioned_table_is_one_table_and_names_that_clash_are_refused(copy,
     assert len(postgres.sql(MADE)) == 2
 
 
+def test_a_table_that_waits_before_its_first_event_is_counted(copy, postgres, folder):
+    postgres.sql(
+        """CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1);
+        CREATE TABLE people (id int PRIMARY KEY, ssn text, tail text GENERATED ALWAYS AS (right(ssn, 4)) STORED);
+        INSERT INTO people VALUES (1, '123456789')"""
+    )
+    hiding = ["--source-set", "column.exclude.list=public.people.ssn", "--no-wait"]
+    copy("create", "held", url(postgres), f"sqlite://{folder}/held.db", *hiding)
+    counts = {"in sync": 1, "waiting": 1}
+    eventually(lambda: json.loads(copy("list", "--json"))[0]["table_counts"] == counts, "both count", pause=0.5)
+    copy("delete", "held")
+
+
 def test_it_leaves_the_connectors_of_others_alone(copy, rest, folder):
     rest.configure("lines-sink", {"connector.class": "FileStreamSink", "file": str(folder / "out"), "topics": "t"})
     assert "there is no copy lines" in copy("delete", "lines", code=1)

@@ -46,6 +46,7 @@ async def progress_of(client: ConnectClient, found: Found) -> Progress:
     sent, written = (_counts(tasks.get(side, [])) for side in SIDES)
     if "source" in found.parts:  # the sink knows nothing of a table before its first event
         source = found.connector("source")
+        written |= Counter({state: sent[state] for state in ("waiting", "out of sync")})
         topics = [it for it in await _topics(client, source) if it.startswith(found.topics)]
         written["copying"] += max(len(topics) - written.total(), 0)
         has_sent_all = _has_ended_snapshot(await client.offsets(source), found)
