@@ -233,7 +233,8 @@ def check_last_point(shop, new, original):
 def check_each_point(new, backups, original):
     for number, confirmed in backups.confirmed.items():
         names = {topic: f"{topic}-{number}" for topic in (AMOUNTS, LEDGER, SUMS)}
-        backups.restore(new, "--point", str(number), "--topics", ",".join(map("=".join, names.items())))
+        chosen = "--point", str(number), "--topics", ",".join(map("=".join, names.items()))
+        backups.restore(new, *chosen, "--yes")  # a point under load, or beside a dead broker, may be inexact
         for topic, name in names.items():
             copy = {(topic, *place[1:]): fields for place, fields in read_all(new, name).items()}
             assert copy.items() <= original["records"][topic, "read_committed"].items(), "no aborted record shows"

@@ -77,6 +77,15 @@ def test_an_interrupted_restore_finishes_and_a_later_one_gives_no_right_back(bac
         eventually(lambda: rights(new) == ([BENS], 1))
 
 
+@pytest.mark.costly
+def test_a_cluster_whose_services_have_only_started_is_new(backup):
+    backup.add_point(backup.topic("orders", [[batch(0, b"a")]]), quotas=(QUOTA,))
+    with kafka(topics=["orders"]) as running:
+        assert len({running.schema_registry, running.connect_url, running.sql_url}) == 3
+        facts = Site(running).must(f"backup restore {backup} --json").json
+        assert (facts["quotas"], facts["topics"][0]["action"]) == (1, "replace")
+
+
 def test_the_backups_own_cluster_is_in_use_even_without_a_topic(backup):
     with kafka() as running:
         own = Site(running)

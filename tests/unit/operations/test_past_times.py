@@ -33,7 +33,7 @@ def test_a_time(text, meant):
 
 
 @pytest.mark.parametrize(
-    "text", ["01/03/2027", "1.3.2027", "yesterday", "9", "09:00 CST", "6M", "6 months ago", "25:00", "ago", ""]
+    "text", ["01/03/2027", "1.3.2027", "yesterday", "9", "09:00 CST", "6M", "6m", "1 2h", "25:00", "ago", ""]
 )
 def test_a_time_with_several_meanings_or_none_is_refused(text):
     with pytest.raises(InvalidInput, match=r"--at .* is not a time with one meaning"):
