@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.support.saved_backups import Saved, SavingSuite, write
+from barnabas.backup.saving import between_commits
+from tests.support.saved_backups import Saved, SavingSuite, save_beside_tellers, write
 
 
 @pytest.fixture
@@ -11,7 +12,11 @@ def bootstrap(kafka_of_one):
 
 
 class TestApacheKafka(SavingSuite):
-    pass
+    def test_a_point_is_inexact_if_transactions_never_pause(self, bootstrap, topic, saved, monkeypatch):
+        """`save_beside_tellers` checks each point that claims to be exact."""
+        monkeypatch.setattr(between_commits, "QUIET_SECONDS", 0.0)
+        points = save_beside_tellers(bootstrap, saved, topic, tellers=4, points=5)
+        assert any("no moment between two commits" in each.inexact for each in points)
 
 
 @pytest.mark.costly

@@ -7,7 +7,6 @@ import pytest
 import trio
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from barnabas.backup.saving import survey
 from barnabas.backup.store import open_store
 from barnabas.client import NewTopic
 from barnabas.client.admin import GROUP
@@ -15,6 +14,7 @@ from barnabas.client.admin_types import QuotaEntity
 from barnabas.client.blocking import Admin
 from barnabas.protocol.records.batch import end_txn_marker, iter_batches
 from tests.support.cli.command_harness import run_here
+from tests.support.tellers import PARTITIONS, Tellers
 from tests.support.waiting import SECONDS, eventually
 
 
@@ -89,6 +89,33 @@ def create(admin, name, partitions=1, configs=None):
     return created
 
 
+def save_beside_tellers(bootstrap, saved, topic, *, tellers, points, pause=0.0):
+    """Take points under a load of transactions, and return them. Those that claim to be exact must be."""
+    load, taken = Tellers(topic, tellers, pause), []
+    with Admin(bootstrap) as admin:
+        create(admin, topic, PARTITIONS, {"retention.ms": "-1"})
+
+    def save():
+        for _ in range(points):
+            before = dict(load.committed)
+            eventually(lambda: all(load.committed[name] > count for name, count in before.items()), "commits")  # noqa: B023
+            confirmed = dict(load.committed)
+            saved.run()
+            taken.append(point := saved.point())
+            if not point.inexact:
+                load.check([saved.batches(topic, number) for number in range(PARTITIONS)], point.groups, confirmed)
+
+    async def main():
+        async with trio.open_nursery() as nursery:
+            for name in load.committed:
+                nursery.start_soon(load.work, bootstrap, name)
+            await trio.to_thread.run_sync(save, abandon_on_cancel=True)
+            nursery.cancel_scope.cancel()
+
+    trio.run(main)
+    return taken
+
+
 class SavingSuite:
     """Needs the fixture `bootstrap`. Other tests may have left topics there."""
 
@@ -139,20 +166,21 @@ class SavingSuite:
         assert share.configs == {"share.auto.offset.reset": "earliest"}
         assert {quota.user: quota.limits for quota in saved.point().quotas}[topic] == {"producer_byte_rate": 1e6}
 
-    def test_an_open_transaction_hides_none_that_has_committed(self, bootstrap, admin, topic, saved, monkeypatch):
+    def test_an_open_transaction_hides_none_that_has_committed(self, bootstrap, admin, topic, saved):
         create(admin, topic)
         in_transaction(bootstrap, topic, b"aborted").abort_transaction(SECONDS)
         slow = in_transaction(bootstrap, topic, b"open")
         in_transaction(bootstrap, topic, b"committed").commit_transaction(SECONDS)
         eventually(lambda: admin.list_offsets({(topic, 0): "latest"})[topic, 0].offset == 5, "the markers")
-        with monkeypatch.context() as patch:
-            patch.setattr(survey, "SETTLE_SECONDS", 0)
-            assert f"A transaction stays open in {topic}-0" in saved.command("run").stderr
+        assert (saved.run()["warnings"], saved.point().inexact) == ([], "")
         assert saved.values(topic) == [b"committed"]
         slow.commit_transaction(SECONDS)
-        monkeypatch.setattr(survey, "SETTLE_SECONDS", SECONDS)
         saved.run()
         assert saved.values(topic) == [b"open", b"committed"]
+
+    def test_points_between_the_commits_of_a_producer_are_exact(self, bootstrap, topic, saved):
+        points = save_beside_tellers(bootstrap, saved, topic, tellers=1, points=3, pause=1.0)
+        assert [each.inexact for each in points] == [""] * 3
 
     def test_expired_records_and_a_recreated_topic_are_reported(self, bootstrap, admin, topic, saved):
         create(admin, topic)

@@ -109,6 +109,8 @@ class Offset(Struct, frozen=True, array_like=True):
     partition: int
     offset: int
     metadata: str = ""
+    finished: tuple[tuple[int, int], ...] = ()
+    """The ranges after a start offset that the share group has finished, each as its first offset and its end."""
 
 
 class Group(Struct, frozen=True, kw_only=True):

@@ -7,6 +7,7 @@ from collections.abc import Collection, Sequence
 from barnabas.backup.format import Group
 from barnabas.client.admin import GROUP, Admin
 from barnabas.client.admin.concurrency import for_each
+from barnabas.client.admin.share_groups import alter_share_group_offsets
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientError, raise_first
 from barnabas.client.groups.committed import CommitFailed, commit
@@ -39,7 +40,9 @@ async def _commit(admin: Admin, group: Group, topics: Collection[str]) -> None:
     offsets = {(each.topic, each.partition): each for each in group.offsets if each.topic in topics}
     if group.type.lower() == "share":
         starts = {tp: each.offset for tp, each in offsets.items()}
-        errors = list[ClientError | None]((await admin.alter_share_group_offsets(group.name, starts)).values())
+        finished = {tp: each.finished for tp, each in offsets.items()}
+        outcomes = await alter_share_group_offsets(admin.cluster, group.name, starts, finished)
+        errors = list[ClientError | None](outcomes.values())
     else:
         coordinator = Coordinator(admin.cluster, CoordinatorKind.GROUP, group.name, shares_connection=True)
         committed = {tp: OffsetAndMetadata(each.offset, each.metadata) for tp, each in offsets.items()}

@@ -50,21 +50,16 @@ class Logs:
         self._written: dict[str, int] = {}
         self.added = 0
         """Bytes written."""
-        self.ahead: list[TopicPartition] = []
-        """The partitions whose copies have gone beyond their bounds."""
 
     def plan(self, topics: Sequence[Topic], old: Mapping[str, Topic], sizes: Mapping[str, int]) -> None:
         """Plan to copy these topics. `old` is what was last saved, and `sizes` has the objects of earlier runs."""
         self._topics, self._partitions = {topic.name: topic for topic in topics}, {}
-        self._finished, self.ahead, self._copied, sizes = set(), [], 0, {**sizes, **self._written}
+        self._finished, self._copied, sizes = set(), 0, {**sizes, **self._written}
         for name, topic in self._topics.items():
             self._cleaning[name] = cleaning_of(topic, old.get(name, topic))
             self._partitions[name], warnings = continued(topic, old.get(name), sizes)
             for text in warnings:
                 self._report(Notice(text))
-
-    def places(self) -> list[TopicPartition]:
-        return [(name, number) for name, partitions in self._partitions.items() for number in range(len(partitions))]
 
     def topics(self) -> Iterator[Topic]:
         return (replace(topic, partitions=tuple(self._partitions[name])) for name, topic in self._topics.items())
@@ -107,8 +102,6 @@ class Logs:
                 self._report(Progress(max(self._copied, 0), self._total))
                 partitions[number], unstored = copy.saved, None  # frees the chunk before the next fetch
         partitions[number] = copy.finish()
-        if copy.saved.end > bounds.end:
-            self.ahead.append((name, number))
         if tail := small_tail(copy.saved):
             partitions[number] = await self._merged(name, number, copy.saved, tail)
         self._finished.add((name, number))

@@ -1,12 +1,11 @@
 """One run: it adds a point to a backup, and removes the points that are too old.
 
     lock -> verifying -> deletes -> repairs -> metadata backup
-         -> groups' offsets -> topics -> the logs' ends -> chunks -> manifest -> catalog -> deletes
+         -> the moment -> chunks -> manifest -> catalog -> deletes
 
-The offsets are read before the ends, so no group is ahead of its records. The write to the catalog makes the point.
+The write to the catalog makes the point.
 
-The copy of a compacted log may have to go beyond its listed end. Such a log can be a connector's progress or a
-changelog, which must not be ahead of the other logs. So the steps from the offsets to the chunks are then repeated.
+The cluster may remove records of the moment before they are copied. The run then takes a later moment, and continues.
 """
 
 from __future__ import annotations
@@ -24,12 +23,13 @@ import trio
 from msgspec.structs import replace
 
 from barnabas.backup import format as stored
-from barnabas.backup.format import Attachment, Group, Missing, Point, PointSummary, Topic
+from barnabas.backup.format import Attachment, Missing, Point, PointSummary, Topic
 from barnabas.backup.manifests import summary_of
 from barnabas.backup.saving import points
 from barnabas.backup.saving.base import last_topics, refuse_if_rebuilt
 from barnabas.backup.saving.lock import LockedCatalog, locked, now_ms
 from barnabas.backup.saving.logs import Logs
+from barnabas.backup.saving.moment import Moment, take_moment
 from barnabas.backup.saving.pruning import Pruning
 from barnabas.backup.saving.repair import Repairs
 from barnabas.backup.saving.survey import Survey
@@ -85,7 +85,7 @@ async def run_backup(admin: Admin, store: Store, options: RunOptions, report: Re
 class _Run:
     def __init__(self, admin: Admin, store: Store, held: LockedCatalog, options: RunOptions, report: Report) -> None:
         self._admin, self._store, self._held, self._options = admin, store, held, options
-        self._report, self._survey = report, Survey(admin, report)
+        self._report, self._survey = report, Survey(admin)
         self._logs = Logs(store, held.run, self._survey, report)
         self._unreadable: list[Topic] = []
         """What earlier runs saved of the topics that this one cannot even describe."""
@@ -115,29 +115,37 @@ class _Run:
         point = Point(number=self._held.run, cluster_id=cluster_id, started_ms=now_ms(), finished_ms=0)
         metadata = await self._save_metadata(cluster_id)
         acls, quotas = await survey.acls(), await survey.quotas()
-        groups, passes = await self._pass(point, old, sizes), 1
-        while logs.ahead and passes < _PASSES:
-            groups, passes = await self._pass(point, (*logs.topics(), *self._unreadable), sizes), passes + 1
-        if logs.ahead:
-            self._report(Notice(f"compaction has put {listed_partitions(logs.ahead)} ahead of the rest of the point"))
+        for _ in range(_PASSES):
+            moment = await self._pass(point, old, sizes)
+            if not (strayed := moment.strayed(self._saved())):
+                break
+            old = (*logs.topics(), *self._unreadable)
+        inexact = moment.inexact
+        if strayed and not inexact:
+            inexact = f"records of {listed_partitions(strayed)} were compacted or deleted all through its run"
+        if inexact:
+            self._report(Notice(f"the point is inexact: {inexact}"))
         if survey.missing:
             await self._save_progress(point)
-        saved = tuple(it for it in logs.topics() if logs.is_finished(it) and ("topic", it.name) not in survey.missing)
-        point = replace(point, finished_ms=now_ms(), topics=saved, groups=tuple(points.within_records(groups, saved)))
+        saved = self._saved()
+        groups = tuple(points.within_records(moment.groups, saved))
+        point = replace(point, finished_ms=now_ms(), topics=saved, groups=groups, inexact=inexact)
         return replace(point, acls=acls, quotas=quotas, missing=tuple(survey.missing.values()), metadata=metadata)
 
-    async def _pass(self, point: Point, old: Sequence[Topic], sizes: Mapping[str, int]) -> list[Group]:
-        """Read the groups, and then continue the `old` topics up to their present ends."""
+    def _saved(self) -> tuple[Topic, ...]:
+        logs, missing = self._logs, self._survey.missing
+        return tuple(each for each in logs.topics() if logs.is_finished(each) and ("topic", each.name) not in missing)
+
+    async def _pass(self, point: Point, old: Sequence[Topic], sizes: Mapping[str, int]) -> Moment:
+        """Take a moment, and continue the `old` topics up to it."""
         survey = self._survey
-        groups = await survey.groups()
-        topics = await survey.topics(self._options.excluded)
-        names = {each.name for each in topics}
+        moment = await take_moment(self._admin.cluster, survey, self._options.excluded)
+        names = {each.name for each in moment.topics}
         self._unreadable = [each for each in old if ("topic", each.name) in survey.missing and each.name not in names]
-        self._logs.plan(topics, {each.name: each for each in old}, sizes)
-        bounds = await survey.bounds(self._logs.places())
+        self._logs.plan(moment.topics, {each.name: each for each in old}, sizes)
         async with self._saving_progress(point):
-            await self._logs.copy(self._admin.cluster, bounds)
-        return groups
+            await self._logs.copy(self._admin.cluster, moment.bounds)
+        return moment
 
     async def _save_metadata(self, cluster_id: str) -> Attachment | None:
         if self._options.metadata_dir is None:

@@ -3,38 +3,32 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from functools import partial
 from typing import Final
 
-import trio
-
 from barnabas.backup.format import Group, Missing, Offset, Quota, Topic
-from barnabas.backup.saving.copying import NOT_SAVED, Bounds
-from barnabas.backup.saving.lock import now_ms
-from barnabas.client.admin import GROUP, TOPIC, Admin, TopicDescription
+from barnabas.backup.saving.between_commits import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from barnabas.backup.saving.copying import NOT_SAVED
+from barnabas.client.admin import GROUP, TOPIC, Admin
 from barnabas.client.admin.concurrency import batches, for_each
+from barnabas.client.admin.group_batches import ask_about_groups
+from barnabas.client.admin.group_requests import Committed, GroupRequests
+from barnabas.client.admin.share_groups import share_group_progress
 from barnabas.client.admin_types import GroupListing
-from barnabas.client.coordinator import Coordinator, CoordinatorKind
-from barnabas.client.errors import BrokerError, ClientError, TimedOut
-from barnabas.client.groups.committed import fetch_committed
+from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import OffsetSpec, list_offsets
 from barnabas.operations import backup_status
-from barnabas.operations.events import Notice, Report
 from barnabas.operations.snapshot import is_gone
-from barnabas.operations.wording import listed_partitions
 from barnabas.protocol.acls import Acl
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import TopicPartition
 
-SETTLE_SECONDS: Final = 10.0
-"""How long a run waits for transactions. The markers of one that has just committed arrive within moments."""
-_POLL_SECONDS: Final = 0.05
 _TOPICS_AT_ONCE: Final = 100
-_OFFSETS_TOPIC: Final = "__consumer_offsets"
 _OF_ONE_CLUSTER: Final = frozenset(
-    {_OFFSETS_TOPIC, "__transaction_state", "__share_group_state", "__remote_log_metadata", "__cluster_metadata"}
+    {OFFSETS_TOPIC, TRANSACTIONS_TOPIC, "__share_group_state", "__remote_log_metadata", "__cluster_metadata"}
     | {backup_status.TOPIC}
 )
 _NOT_OFFERED: Final = (ErrorCode.SECURITY_DISABLED, ErrorCode.UNSUPPORTED_VERSION)
@@ -43,8 +37,8 @@ _NOT_OFFERED: Final = (ErrorCode.SECURITY_DISABLED, ErrorCode.UNSUPPORTED_VERSIO
 class Survey:
     """The requests of one run."""
 
-    def __init__(self, admin: Admin, report: Report) -> None:
-        self._admin, self._report = admin, report
+    def __init__(self, admin: Admin) -> None:
+        self._admin = admin
         self.missing: Final[dict[tuple[str, str], Missing]] = {}
 
     def lacks(self, kind: str, name: str, reason: object) -> None:
@@ -70,43 +64,48 @@ class Survey:
             return tuple(Quota(user=of.user, client_id=of.client_id, ip=of.ip, limits=limits) for of, limits in found)
         return ()
 
-    async def groups(self) -> list[Group]:
+    async def share_groups(self) -> list[Group]:
+        """With their start offsets and finished ranges, but without their settings."""
+        listings = {name: each for name, each in (await self._listings()).items() if each.type.lower() == "share"}
+        return self._groups(listings, await for_each(listings, self._share_offsets))
+
+    async def consumer_groups(self) -> list[Group]:
+        """All other groups, without their settings. The offsets of an open transaction do not count."""
+        listings = {name: each for name, each in (await self._listings()).items() if each.type.lower() != "share"}
+        found = await ask_about_groups(self._admin.cluster, listings, partial(GroupRequests.offsets, raw=True))
+        return self._groups(listings, {name: _as_offsets(each) for name, each in found.items()})
+
+    async def _listings(self) -> dict[str, GroupListing]:
         listings: dict[str, GroupListing] = {}
         with self._part("groups"):
             listings = {each.group: each for each in await self._admin.list_groups()}
-            log = (await self._admin.describe_topics([_OFFSETS_TOPIC]))[_OFFSETS_TOPIC]
-            if isinstance(log, TopicDescription) and any(each.leader == NO_LEADER for each in log.partitions.values()):
-                self.lacks("cluster", "groups", f"a partition of {_OFFSETS_TOPIC} is offline, and hides its groups")
-        configs = await self._group_configs()
-        groups = [Group(name=name, type="", configs=configs[name]) for name in sorted(configs.keys() - listings.keys())]
-        for name, offsets in (await for_each(listings, lambda name: self._offsets(listings[name]))).items():
+            log = (await self._admin.cluster.refresh([OFFSETS_TOPIC])).topics[OFFSETS_TOPIC]
+            if any(each.leader == NO_LEADER for each in log.partitions.values()):
+                self.lacks("cluster", "groups", f"a partition of {OFFSETS_TOPIC} is offline, and hides its groups")
+        return listings
+
+    def _groups(
+        self, listings: Mapping[str, GroupListing], found: Mapping[str, tuple[Offset, ...] | ClientError]
+    ) -> list[Group]:
+        groups: list[Group] = []
+        for name, offsets in found.items():
             if not isinstance(offsets, ClientError):
                 kind, protocol = listings[name].type.lower() or "classic", listings[name].protocol_type
-                own = configs.get(name, {})
-                groups.append(Group(name=name, type=kind, protocol_type=protocol, offsets=offsets, configs=own))
+                groups.append(Group(name=name, type=kind, protocol_type=protocol, offsets=offsets))
             elif not (isinstance(offsets, BrokerError) and offsets.code == ErrorCode.GROUP_ID_NOT_FOUND):
                 self.lacks("group", name, offsets)
         return groups
 
-    async def _offsets(self, listing: GroupListing) -> tuple[Offset, ...]:
-        name, offsets = listing.group, list[Offset]()
-        if listing.type.lower() == "share":
-            for tp, found in (await self._admin.share_group_offsets(name)).items():
-                if isinstance(found, BrokerError):
-                    if not is_gone(found):
-                        raise found
-                elif found.start_offset is not None:
-                    offsets.append(Offset(*tp, found.start_offset))
-            return tuple(offsets)
-        coordinator = Coordinator(self._admin.cluster, CoordinatorKind.GROUP, name, shares_connection=True)
-        committed = None
-        with trio.move_on_after(SETTLE_SECONDS), suppress(TimedOut):
-            committed = await fetch_committed(coordinator, name, None)
-        if committed is None:  # a transaction with offsets stays open, so those before it count
-            committed = await fetch_committed(coordinator, name, None, require_stable=False)
-        return tuple(Offset(*tp, at.offset, at.metadata) for tp, at in sorted(committed.items()))
+    async def _share_offsets(self, group: str) -> tuple[Offset, ...]:
+        offsets: list[Offset] = []
+        for tp, found in sorted((await share_group_progress(self._admin.cluster, group)).items()):
+            if not isinstance(found, BrokerError):
+                offsets.append(Offset(*tp, found[0], finished=found[1]))
+            elif not is_gone(found):
+                raise found
+        return tuple(offsets)
 
-    async def _group_configs(self) -> dict[str, dict[str, str]]:
+    async def group_configs(self) -> dict[str, dict[str, str]]:
         found: dict[str, dict[str, str]] = {}
         with self._part("settings of groups"):
             names = [name for kind, name in await self._admin.list_config_resources([GROUP]) if kind == GROUP]
@@ -120,7 +119,7 @@ class Survey:
     async def topics(self, excluded: re.Pattern[str] | None) -> list[Topic]:
         """The topics with their settings. No partition is saved yet."""
         names = {topic.name for topic in await self._admin.list_topics()} | await self._topics_on_disks()
-        wanted = sorted(name for name in names - _OF_ONE_CLUSTER if excluded is None or not excluded.fullmatch(name))
+        wanted = sorted(name for name in names if _is_wanted(name, excluded))
         topics: list[Topic] = []
         for some in batches(wanted, _TOPICS_AT_ONCE):
             described = await self._admin.describe_topics(some)
@@ -143,6 +142,15 @@ class Survey:
                     )
         return topics
 
+    async def has_more(self, topics: Iterable[Topic], excluded: re.Pattern[str] | None) -> bool:
+        """Whether the cluster now has a partition that is not among these, and that the point should have."""
+        counts = {topic.name: len(topic.partitions) for topic in topics}
+        return any(
+            len(topic.partitions) > counts.get(name, 0)
+            for name, topic in (await self._admin.cluster.refresh(None)).topics.items()
+            if not topic.internal and _is_wanted(name, excluded) and ("topic", name) not in self.missing
+        )
+
     async def _topics_on_disks(self) -> set[str]:
         """Metadata leaves out the topics that a user may not describe. The brokers' log directories name them all."""
         disks = (await self._admin.describe_log_dirs(self._admin.cluster.view.nodes)).values()
@@ -155,35 +163,23 @@ class Survey:
         if not (isinstance(error, BrokerError) and is_gone(error)):
             self.lacks("topic", topic, error)
 
-    async def bounds(self, partitions: Collection[TopicPartition]) -> dict[TopicPartition, Bounds]:
-        """The logs' bounds, once the transactions that are open now have ended, or after `SETTLE_SECONDS`.
-
-        The end is the high watermark. One open transaction holds back the last stable offset, and so would cut off the
-        transactions that have committed after it began.
-        """
-        ends = await self._listed(partitions, "latest")
-        deadline, unstable = trio.current_time() + SETTLE_SECONDS, list(ends)
-        while True:
-            stable = await self._listed(unstable, "latest", read_committed=True)
-            unstable = [tp for tp, offset in stable.items() if offset < ends[tp]]
-            if not unstable or trio.current_time() >= deadline:
-                break
-            await trio.sleep(_POLL_SECONDS)
-        if unstable:
-            where = listed_partitions(unstable)
-            self._report(Notice(f"A transaction stays open in {where}. A restore of this point aborts it.", False))
-        time_ms, starts = now_ms(), await self._listed(ends, "earliest")
-        ends = await self._listed(starts, "latest")
-        return {tp: Bounds(starts[tp], end, time_ms) for tp, end in ends.items()}
-
-    async def _listed(
-        self, partitions: Collection[TopicPartition], spec: OffsetSpec, *, read_committed: bool = False
-    ) -> Mapping[TopicPartition, int]:
+    async def listed(self, partitions: Collection[TopicPartition], spec: OffsetSpec) -> Mapping[TopicPartition, int]:
+        """A partition that cannot be asked makes its topic missing."""
         wanted: dict[TopicPartition, OffsetSpec] = dict.fromkeys(partitions, spec)
         offsets = {}
-        for tp, found in (await list_offsets(self._admin.cluster, wanted, read_committed=read_committed)).items():
+        for tp, found in (await list_offsets(self._admin.cluster, wanted)).items():
             if isinstance(found, ClientError):
                 self._failed(tp[0], found)
             else:
                 offsets[tp] = found.offset
         return offsets
+
+
+def _is_wanted(topic: str, excluded: re.Pattern[str] | None) -> bool:
+    return topic not in _OF_ONE_CLUSTER and (excluded is None or not excluded.fullmatch(topic))
+
+
+def _as_offsets(committed: Committed | ClientError) -> tuple[Offset, ...] | ClientError:
+    if isinstance(committed, ClientError):
+        return committed
+    return tuple(Offset(*tp, at.offset, at.metadata) for tp, at in sorted(committed.items()))
