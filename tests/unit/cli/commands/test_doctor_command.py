@@ -228,3 +228,9 @@ def test_a_broker_in_sync_that_is_not_listed_lacks_the_listener(run: Run, cluste
     out = run("doctor", "--between", "0").out
     assert "broker 7: is registered, but does not advertise the listener" in out
     assert "broker 8: is not registered" in out
+
+
+def test_a_variable_leaves_findings_out(run: Run, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("DOCTOR_IGNORE", "under-replicated, fenced-broker,unreachable-address:broker 2")
+    result = run("doctor", "--between", "0", "--json")
+    assert (result.code, result.json["findings"]) == (0, [])
