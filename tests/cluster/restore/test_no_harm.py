@@ -141,6 +141,13 @@ def test_a_topic_that_no_run_could_read_fails_the_restore_of_the_others_at_its_e
     assert values(used, "seen") == [b"a"]
 
 
+def test_a_backup_without_its_catalog_is_restored(used, backup):
+    backup.add_point(backup.topic("unlisted", [[batch(0, b"a")]]))
+    (backup.folder / "backup.json").unlink()
+    used.must(f"backup restore {backup}")
+    assert values(used, "unlisted") == [b"a"]
+
+
 def test_a_name_with_several_topics_needs_a_choice(used, backup):
     backup.add_point(backup.topic("twice", [[batch(0, b"a", b"b")]]), at_ms=now_ms() - DAY_MS)
     backup.add_point(replace(backup.topic("twice", [[batch(0, b"new")]]), id="another"))

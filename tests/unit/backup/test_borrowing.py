@@ -71,5 +71,10 @@ def test_a_name_with_several_topics_is_chosen_only_by_a_time_at_which_it_had_one
             point_with(["a"], points, 5, is_timed=is_timed)
 
 
+def test_the_new_ids_of_a_restored_cluster_need_no_choice():
+    rebuilt = PointSummary(number=2, cluster_id="new", started_ms=0, finished_ms=0)
+    assert point_with(["a"], [*history("x"), (rebuilt, {"a": "y"})], 2, is_timed=False) == rebuilt
+
+
 def test_a_point_that_could_not_read_a_named_topic_is_not_taken_for_its_deletion():
     assert point_with(["a"], history("x", ""), 2, is_timed=False).number == 2

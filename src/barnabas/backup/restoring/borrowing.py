@@ -53,9 +53,11 @@ def point_with(names: Collection[str], history: History, latest: int, *, is_time
     """
     earlier = [(point, ids) for point, ids in history if point.number <= latest]
     for name in sorted(names):
-        newest = {ids[name]: point for point, ids in earlier if ids.get(name)}
-        if not newest:
+        had = [(point, ids[name]) for point, ids in earlier if ids.get(name)]
+        if not had:
             raise InvalidInput(absence(name, history, latest))
+        # A restored cluster continues its backup, and has other ids for the same topics.
+        newest = {id: point for point, id in had if point.cluster_id == had[-1][0].cluster_id}
         if len(newest) > 1 and not (is_timed and earlier[-1][1].get(name)):
             choices = (f"--point {each.number} ({utc_text(each.finished_ms)})" for each in newest.values())
             raise InvalidInput(
