@@ -3,7 +3,9 @@
 import pytest
 
 from barnabas.backup.saving import between_commits
-from tests.support.saved_backups import Saved, SavingSuite, save_beside_tellers, write
+from barnabas.backup.saving.survey import Survey
+from tests.support.saved_backups import Saved, SavingSuite, create, in_transaction, save_beside_tellers, write
+from tests.support.waiting import SECONDS
 
 
 @pytest.fixture
@@ -12,11 +14,27 @@ def bootstrap(kafka_of_one):
 
 
 class TestApacheKafka(SavingSuite):
-    def test_a_point_is_inexact_if_transactions_never_pause(self, bootstrap, topic, saved, monkeypatch):
-        """`save_beside_tellers` checks each point that claims to be exact."""
+    def test_a_point_is_inexact_if_each_reading_meets_a_commit(self, bootstrap, admin, topic, saved, monkeypatch):
+        create(admin, topic)
+        producer, read = in_transaction(bootstrap, topic, b"a"), Survey.consumer_groups
+
+        async def after_a_commit(survey):
+            producer.commit_transaction(SECONDS)
+            producer.begin_transaction()
+            producer.produce(topic, b"a", partition=0)
+            assert producer.flush(SECONDS) == 0
+            return await read(survey)
+
         monkeypatch.setattr(between_commits, "QUIET_SECONDS", 0.0)
-        points = save_beside_tellers(bootstrap, saved, topic, tellers=4, points=5)
-        assert any("no moment between two commits" in each.inexact for each in points)
+        monkeypatch.setattr(Survey, "consumer_groups", after_a_commit)
+        saved.run()
+        producer.commit_transaction(SECONDS)
+        assert "no moment between two commits" in saved.point().inexact
+
+    @pytest.mark.proof
+    def test_no_point_of_a_busy_cluster_wrongly_claims_to_be_exact(self, bootstrap, topic, saved):
+        points = save_beside_tellers(bootstrap, saved, topic, tellers=2, points=30, pause=0.1)
+        assert any(not each.inexact for each in points)
 
 
 @pytest.mark.costly

@@ -7,7 +7,6 @@ there a reading is repeated until no transaction has changed during it.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Mapping
-from itertools import count
 from typing import Final, Generic, TypeVar
 
 import trio
@@ -53,8 +52,9 @@ async def read_between_commits(
     """
     reader = _Reader(cluster, partitions, read)
     deadline, pauses = trio.current_time() + QUIET_SECONDS, iter(PAUSES)
-    for tries in count(1):
-        began = trio.current_time()
+    tries = 0
+    while True:
+        began, tries = trio.current_time(), tries + 1
         try:
             return await reader.once(), ""
         except (_Disturbed, ClientError, ConnectionLost) as error:

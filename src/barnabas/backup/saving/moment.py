@@ -49,11 +49,12 @@ class Moment(Struct, frozen=True):
 
 async def take_moment(cluster: Cluster, survey: Survey, excluded: re.Pattern[str] | None) -> Moment:
     """A partition that is created meanwhile may have a part of a transaction, so then this starts again."""
-    for _ in range(_TRIES):
-        moment = await _take(cluster, survey, excluded)
-        if moment.inexact or not await has_transactions(cluster) or not await survey.has_more(moment.topics, excluded):
-            return moment
-    return replace(moment, inexact="topics or partitions were created all through its run")
+    moment, tries = await _take(cluster, survey, excluded), 1
+    while not moment.inexact and await has_transactions(cluster) and await survey.has_more(moment.topics, excluded):
+        if tries == _TRIES:
+            return replace(moment, inexact="topics or partitions were created all through its run")
+        moment, tries = await _take(cluster, survey, excluded), tries + 1
+    return moment
 
 
 async def _take(cluster: Cluster, survey: Survey, excluded: re.Pattern[str] | None) -> Moment:

@@ -115,11 +115,9 @@ class _Run:
         point = Point(number=self._held.run, cluster_id=cluster_id, started_ms=now_ms(), finished_ms=0)
         metadata = await self._save_metadata(cluster_id)
         acls, quotas = await survey.acls(), await survey.quotas()
-        for _ in range(_PASSES):
-            moment = await self._pass(point, old, sizes)
-            if not (strayed := moment.strayed(self._saved())):
-                break
-            old = (*logs.topics(), *self._unreadable)
+        moment, passes = await self._pass(point, old, sizes), 1
+        while (strayed := moment.strayed(self._saved())) and passes < _PASSES:
+            moment, passes = await self._pass(point, (*logs.topics(), *self._unreadable), sizes), passes + 1
         inexact = moment.inexact
         if strayed and not inexact:
             inexact = f"records of {listed_partitions(strayed)} were compacted or deleted all through its run"
