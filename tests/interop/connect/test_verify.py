@@ -14,6 +14,7 @@ from confluent_kafka import TopicPartition
 from confluent_kafka.admin import OffsetSpec
 from pyiceberg.catalog.sql import SqlCatalog
 
+from barnabas.connect.changes.headers import ROW
 from tests.support.cli.dev_harness import COMMAND
 from tests.support.connect import mariadb_server, postgres_server
 from tests.support.connect.copies.servers import running_servers
@@ -192,6 +193,22 @@ def test_it_names_the_planted_differences_and_no_row_in_flight(site, origin, kin
     assert "id=k8 differs in price" in shown
     assert "comparing" in shown
     assert "secret" not in shown
+
+
+def test_what_a_converter_changes_is_no_difference(site):
+    """In all chunks but the first, the converter puts the default in place of null."""
+    site.origins["postgres"].run(
+        "CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 7)",
+        f"INSERT INTO t SELECT id, CASE WHEN id < 500 THEN 1 END FROM generate_series(1, {ROWS}) id",
+    )
+    converter = {"value.converter": "JsonConverter", "value.converter.replace.null.with.default": True}
+    site.capture("postgres", converter)
+    site.copy_to(
+        "postgres", {"transforms": "it", "transforms.it.type": "DropHeaders", "transforms.it.headers": ROW.key}
+    )
+    site.settle("t")
+    site.copies["postgres"].run(f"UPDATE {site.name}_t SET n = 8 WHERE id = 1000 AND n = 7")
+    assert named(site.verdicts()["t"]) == [("different", "1000", ["n"])]
 
 
 def test_repair_takes_a_snapshot_of_the_tables_that_differ(site):

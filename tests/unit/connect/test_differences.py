@@ -33,3 +33,14 @@ def test_only_the_sources_columns_count(differences):
     differences.store([row(1, b=2), row(2), row(3), row(4), row(5, a=-1)])
     rows = [{"id": 1, "a": 1}, row(2, b="skipped"), row(3) | {"c": None}, row(4) | {"c": 0}, row(5, a=-2)]
     assert differences.match(rows, {"b"}) == [["4"], ["5"]]
+
+
+@pytest.mark.parametrize("other", [row(2, a=0), row(9), row(1)], ids=["different", "missing", "twice"])
+def test_rows_that_are_not_all_equal_can_be_matched_again(differences, other):
+    differences.store(map(row, range(4)))
+    assert not differences.match_if_equal([row(1), other], ())
+    assert differences.match([row(1), row(2)], ()) == []
+    assert differences.match_if_equal([row(3)], ())
+    assert not differences.match_if_equal([row(3)], ())
+    differences.end()
+    assert differences.counts("t") == {"extra": 1}

@@ -161,6 +161,16 @@ class Pipeline:
         raws = zip(columns.offsets, columns.timestamps, columns.keys, columns.values, columns.headers, strict=True)
         return Conversion(self, raws, decode_and_keep if keep_bytes else decode, tolerant=self._tolerant)
 
+    def transforming(self, records: Sequence[R]) -> Conversion[R, R]:
+        """Without the converters."""
+        at_once = None if self._steps else partial(list, records)
+        return Conversion(self, records, self._transform, tolerant=self._tolerant, at_once=at_once)
+
+    @property
+    def runs_user_code(self) -> bool:
+        steps = (it for _, transform, predicate, _ in self._steps for it in (transform, predicate))
+        return not all(map(_is_pure, (self._key, self._value, self._header, *steps)))
+
     def _encode_all(self, records: Sequence[SourceRecord]) -> list[Encoded]:
         """Neighbours with the same topic and schemas go to the converters together."""
         encoded: list[Encoded] = []

@@ -211,12 +211,22 @@ class Comparison:
         return [record for each in read for record in _results(each)]
 
     def _arriving(self, target: str, sent: list[Columns[Any, Any]]) -> list[SinkRecord]:
-        records = self._received(sent)
-        if not all(self._reads(it.topic) for it in sent) or any(
-            target not in self._stored_rows.targets(it) for it in records
-        ):
+        return self._routed(target, {it.topic for it in sent}, self._received(sent))
+
+    def _routed(self, target: str, topics: Collection[str], records: list[SinkRecord]) -> list[SinkRecord]:
+        if not all(map(self._reads, topics)) or any(target not in self._stored_rows.targets(it) for it in records):
             raise Incomparable("a value or the time chooses the table of each row")
         return records
+
+    def _unconverted(self, target: str, source: _Source, records: list[SourceRecord]) -> list[SinkRecord]:
+        """What `_arriving` gives if the converters change no value."""
+        source.keys.keep(records, Offsets())
+        now = time.time_ns() // 1_000_000
+        sent = [
+            SinkRecord(it.topic, it.value, it.key, it.value_schema, it.key_schema, it.headers, 0, now, 0, it.topic, 0)
+            for it in _results(source.pipeline.transforming(records))
+        ]
+        return self._routed(target, {it.topic for it in sent}, _results(self._pipeline.transforming(sent)))
 
     def _compare(self, target: str, verdict: Verdict) -> Iterator[Progress]:
         """The target table comes first, so that the source's last chunk is newer than all else that was read."""
@@ -231,20 +241,10 @@ class Comparison:
             for rows in target_table.stored():
                 self._differences.store(row for row in rows if row.get("__deleted") not in ("true", True))
                 yield Progress(f"reading {target}", done := done + len(rows), total)
-        for origin, (source, table) in zip(verdict.sources, origins, strict=True):
-            skipped, self._sizes[origin] = None, 0
-            for chunk in source.tables.chunks(table):
-                records = self._arriving(target, self._sent(source, chunk))
-                if target_table is None:
-                    self._arriving(target, self._sent(source, list(map(source.tables.twin, chunk[:1])), is_twin=True))
-                elif records:
-                    if skipped is None:
-                        skipped = self._columns_of_events(target, target_table, source, chunk)
-                        verdict.skipped_columns = sorted({*skipped, *verdict.skipped_columns})
-                    if keys := self._differences.match(target_table.written(records), skipped):
-                        self._note_places(target, origin, chunk, keys)
-                self._sizes[origin] += len(chunk)
-                verdict.rows += len(records)
+        for origin in verdict.sources:
+            self._sizes[origin] = 0
+            for rows in self._match(target, target_table, origin, verdict):
+                verdict.rows += rows
                 yield Progress(f"comparing {target}", verdict.rows, total)
         if target_table is None:
             self._absent.update({target: verdict} if verdict.rows else {})
@@ -252,6 +252,36 @@ class Comparison:
         self._differences.end()
         if self._differences.counts(target):
             self._open[target] = verdict, target_table
+
+    def _match(self, target: str, table: TargetTable | None, origin: Origin, verdict: Verdict) -> Iterator[int]:
+        """Yields how many rows of each chunk reach the sink.
+
+        The converters take half of the time, so a chunk that is equal without them is done. Only a chunk that has
+        passed through them can show a difference.
+        """
+        source, skipped = self._sources[origin.connector], None
+        is_direct = not (source.pipeline.runs_user_code or self._pipeline.runs_user_code)  # that may change a chunk
+        for chunk in source.tables.chunks(origin.table):
+            self._sizes[origin] += len(chunk)
+            is_first = skipped is None
+            if is_direct and table is not None and skipped is not None:
+                with suppress(Incomparable, DataError):  # the converters' way meets it again, or is spared it
+                    records = self._unconverted(target, source, chunk)
+                    if self._differences.match_if_equal(table.written(records), skipped):
+                        yield len(records)
+                        continue
+            records = self._arriving(target, self._sent(source, chunk))
+            if table is None:
+                self._arriving(target, self._sent(source, list(map(source.tables.twin, chunk[:1])), is_twin=True))
+            elif records:
+                if skipped is None:
+                    skipped = self._columns_of_events(target, table, source, chunk)
+                    verdict.skipped_columns = sorted({*skipped, *verdict.skipped_columns})
+                if keys := self._differences.match(table.written(records), skipped):
+                    self._note_places(target, origin, chunk, keys)
+                elif not is_first:
+                    is_direct = False  # the converters do change values
+            yield len(records)
 
     def _note_places(self, target: str, origin: Origin, chunk: list[SourceRecord], keys: list[list[str]]) -> None:
         """A transform may rename a key's fields. If it changes their values too, the row is not found."""

@@ -49,7 +49,8 @@ class Differences:
     def match(self, rows: Iterable[Cells], skipped: Collection[str]) -> list[list[str]]:
         """Returns the keys of those that differ."""
         keys, keyed = [], [(_key(self._table, row), row) for row in rows]
-        stored = self._take([key for key, _ in keyed])
+        stored = self._sums_of([key for key, _ in keyed])
+        self._database.executemany(_TAKE, ((key,) for key, _ in keyed))
         for key, row in keyed:
             if key not in stored:
                 self._record(key, "missing")
@@ -64,13 +65,22 @@ class Differences:
             keys.append(literal_eval(key))
         return keys
 
-    def _take(self, keys: Sequence[str]) -> dict[str, bytes | None]:
+    def match_if_equal(self, rows: Sequence[Cells], skipped: Collection[str]) -> bool:
+        """Like `match`, if no row differs. Otherwise it does nothing, and returns False."""
+        keys = [_key(self._table, row) for row in rows]
+        stored = self._sums_of(keys)
+        for key, row in zip(keys, rows, strict=True):
+            if (sums := stored.pop(key, None)) is None or self._differing(row, sums, skipped):
+                return False
+        self._database.executemany(_TAKE, zip(keys))
+        return True
+
+    def _sums_of(self, keys: Sequence[str]) -> dict[str, bytes | None]:
         """The checksums of those that are known. A key that was taken before has None."""
         stored: dict[str, bytes | None] = {}
         for at in range(0, len(keys), _KEYS_A_QUERY):
             some = keys[at : at + _KEYS_A_QUERY]
             stored.update(self._run(f"SELECT key, sums FROM stored WHERE key IN ({','.join('?' * len(some))})", some))
-        self._database.executemany(_TAKE, zip(keys))
         return stored
 
     def _differing(self, row: Cells, sums: bytes, skipped: Collection[str]) -> list[str]:
