@@ -39,7 +39,8 @@ def test_faults_of_services(tmp_path):
 
         _, registry = start("registry", "registry", {"kafkastore.timeout.ms": "500"})
         _, worker = start("connect", "worker", {})
-        _, lenient = start("sql", "lenient", {"ksql.service.id": "lenient"})
+        skipping = {"ksql.fail.on.deserialization.error": "false"}
+        _, lenient = start("sql", "lenient", {"ksql.service.id": "lenient", **skipping})
         server, strict = start("sql", "strict", {"ksql.service.id": "strict", **STRICT})
         nodes = [node.http for node in running.controllers]
         addresses = [url.removeprefix("http://") for url in (registry, worker, lenient, strict)]
