@@ -363,8 +363,16 @@ class PartitionInvariants:
 def _agreed_end(log: Any, epochs: Any) -> int:
     """Up to where the log has the records of the log with these leader epochs."""
     starts = sorted(start for each in (log.epochs, epochs) for _, start in each.entries() if start < log.log_end_offset)
-    differing = (at for at in starts if len({log.epochs.epoch_for_offset(at), epochs.epoch_for_offset(at)} - {-1}) > 1)
-    return next(differing, log.log_end_offset)
+
+    def differs(at: int) -> bool:
+        return len({log.epochs.epoch_for_offset(at), epochs.epoch_for_offset(at)} - {-1}) > 1
+
+    def next_held(at: int) -> int:
+        """A follower never sees an epoch's first records if the leader has compacted them away."""
+        batches = stored_batches(log, at) if at >= local_start_of(log) else ()
+        return next((max(at, each.base_offset) for each in batches), at)
+
+    return next((at for at in starts if differs(at) and differs(next_held(at))), log.log_end_offset)
 
 
 def _check_same(copies: list[tuple[Node, Any]]) -> None:
