@@ -50,7 +50,11 @@ _PATHS: Final[Mapping[ApiKey, tuple[str, ...]]] = {
     ApiKey.DESCRIBE_USER_SCRAM_CREDENTIALS: ("users>results",),
     ApiKey.ALTER_PARTITION_REASSIGNMENTS: ("topics>responses name / partitions>partitions partition_index",),
     ApiKey.LIST_PARTITION_REASSIGNMENTS: ("topics>topics name / partition_indexes>partitions partition_index=",),
-    ApiKey.ALTER_USER_SCRAM_CREDENTIALS: ("deletions>results user=name", "upsertions>results user=name"),
+    ApiKey.ALTER_USER_SCRAM_CREDENTIALS: (
+        "deletions>results user=name",
+        "upsertions>results user=name",
+        "restored>results user=name",
+    ),
     ApiKey.ALTER_CLIENT_QUOTAS: ("entries>entries entity",),
     ApiKey.CREATE_ACLS: ("creations>results",),
     ApiKey.DELETE_ACLS: ("filters>filter_results",),

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 MAX_VERSION = 0x7FFF
 """The upper end of an open-ended version range."""
-_SECRETS = ("auth_bytes", "salted_password", "hmac", "secret")
+_SECRETS = ("auth_bytes", "salted_password", "stored_key", "server_key", "hmac", "secret")
 
 FieldFacts = tuple[
     str,  # attribute

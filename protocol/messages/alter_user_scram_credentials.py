@@ -13,10 +13,12 @@ class AlterUserScramCredentialsRequest(RequestMessage, kw_only=True):
 
     deletions: list[AlterUserScramCredentialsRequest.ScramCredentialDeletion] = []
     upsertions: list[AlterUserScramCredentialsRequest.ScramCredentialUpsertion] = []
+    restored: list[AlterUserScramCredentialsRequest.RestoredCredential] = []
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("deletions", "[]ScramCredentialDeletion", (0, 32767), None, None, -1, (), False, True),
         ("upsertions", "[]ScramCredentialUpsertion", (0, 32767), None, None, -1, (), False, True),
+        ("restored", "[]RestoredCredential", (0, 32767), None, (0, 32767), 10000, (), True, True),
     )
     NAME: ClassVar[str] = "AlterUserScramCredentialsRequest"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
@@ -49,6 +51,25 @@ class AlterUserScramCredentialsRequest(RequestMessage, kw_only=True):
             ("iterations", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("salt", "bytes", (0, 32767), None, None, -1, b"", False, True),
             ("salted_password", "bytes", (0, 32767), None, None, -1, b"", False, True),
+        )
+
+    class RestoredCredential(Struct, kw_only=True):
+        """A struct of AlterUserScramCredentialsRequest."""
+
+        name: str = ""
+        mechanism: int = 0
+        iterations: int = 0
+        salt: bytes = b""
+        stored_key: bytes = b""
+        server_key: bytes = b""
+
+        FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
+            ("name", "string", (0, 32767), None, None, -1, "", False, True),
+            ("mechanism", "int8", (0, 32767), None, None, -1, 0, False, True),
+            ("iterations", "int32", (0, 32767), None, None, -1, 0, False, True),
+            ("salt", "bytes", (0, 32767), None, None, -1, b"", False, True),
+            ("stored_key", "bytes", (0, 32767), None, None, -1, b"", False, True),
+            ("server_key", "bytes", (0, 32767), None, None, -1, b"", False, True),
         )
 
 

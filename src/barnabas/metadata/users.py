@@ -56,6 +56,11 @@ def credential_of(
     )
 
 
+def key_bytes(mechanism: int) -> int:
+    """The size of a credential's stored key, and of its server key."""
+    return hashlib.new(_HASHES[mechanism]).digest_size
+
+
 def salted(mechanism: int, password: str, salt: bytes, iterations: int) -> bytes:
     """The salted password. Computing it is slow on purpose."""
     return hashlib.pbkdf2_hmac(_HASHES[mechanism], password.encode(), salt, iterations)

@@ -21,6 +21,7 @@ TOPIC: Final = "_barnabas-backup"
 """An ACL that lets somebody write to it tells the doctor that the cluster should have a backup."""
 _CONFIGS: Final = {"cleanup.policy": "compact", "segment.ms": "86400000"}
 _RETENTION_KEY: Final = b"retention/"
+_ORIGIN_KEY: Final = b"origin"
 
 
 class Outcome(msgspec.Struct, frozen=True):
@@ -41,6 +42,13 @@ class RaisedRetention(msgspec.Struct, frozen=True):
     limits: dict[str, tuple[int, int]]
 
 
+class Origin(msgspec.Struct, frozen=True):
+    """The cluster whose whole backup was restored into this one, and that backup's newest point at the time."""
+
+    cluster_id: str
+    newest_point: int
+
+
 class BackupStatus(msgspec.Struct):
     """The last run that succeeded, and the last that has failed since. `is_expected`: a run should have ended."""
 
@@ -48,6 +56,7 @@ class BackupStatus(msgspec.Struct):
     failure: Outcome | None = None
     raised: dict[str, RaisedRetention] = {}
     is_expected: bool = False
+    origin: Origin | None = None
 
 
 async def write_outcome(admin: Admin, outcome: Outcome) -> None:
@@ -58,6 +67,11 @@ async def write_outcome(admin: Admin, outcome: Outcome) -> None:
 async def write_raised(admin: Admin, raised: Iterable[RaisedRetention]) -> None:
     """Raises ClientError."""
     await _write(admin, {_RETENTION_KEY + each.topic.encode(): each for each in raised})
+
+
+async def write_origin(admin: Admin, origin: Origin) -> None:
+    """Raises ClientError."""
+    await _write(admin, {_ORIGIN_KEY: origin})
 
 
 async def _write(admin: Admin, records: Mapping[bytes, msgspec.Struct]) -> None:
@@ -85,6 +99,8 @@ async def read_status(admin: Admin) -> BackupStatus:
                     if (record.key or b"").startswith(_RETENTION_KEY):
                         raised = msgspec.json.decode(record.value or b"", type=RaisedRetention)
                         status.raised[raised.topic] = raised
+                    elif record.key == _ORIGIN_KEY:
+                        status.origin = msgspec.json.decode(record.value or b"", type=Origin)
                     else:
                         last = msgspec.json.decode(record.value or b"", type=Outcome)
                         status.success, status.failure = (last, None) if last.error is None else (status.success, last)

@@ -52,3 +52,26 @@ def test_users_come_and_go() -> None:
 
     assert alter(cluster, gone("a"), gone("b")) == {"a": 0, "b": ErrorCode.RESOURCE_NOT_FOUND}
     assert set(cluster.image.users.credentials) == {(2, "b")}
+
+
+def test_a_restore_creates_users_and_changes_none() -> None:
+    def saved(name: str, mechanism: int, size: int) -> Any:
+        keys = {"stored_key": b"s" * size, "server_key": b"v" * size}
+        return Request.RestoredCredential(name=name, mechanism=mechanism, iterations=4096, salt=b"old", **keys)
+
+    cluster = ControllerHarness()
+    cluster.activate()
+    alter(cluster, new("same"), new("other"))
+    before = dict(cluster.image.users.credentials.items())
+    restored = [saved("both", 1, 32), saved("both", 2, 64), saved("same", 1, 32), saved("other", 2, 64)]
+    restored += [saved("half", 1, 32), saved("half", 2, 32), saved("twice", 1, 32), saved("twice", 1, 32)]
+    refused = dict.fromkeys(("same", "other", "twice"), ErrorCode.DUPLICATE_RESOURCE)
+    for _ in range(2):
+        results = {each.user: each.error_code for each in cluster.request(Request(restored=restored)).results}
+        assert results == {"both": 0, "half": ErrorCode.UNACCEPTABLE_CREDENTIAL} | refused
+    users = cluster.image.users
+    assert {key: it for key, it in users.credentials.items() if it.name != "both"} == before
+    assert [(it.stored_key, it.server_key) for it in users.of("both").values()] == [
+        (b"s" * size, b"v" * size) for size in (32, 64)
+    ]
+    assert "sss" not in repr(restored[0])

@@ -14,9 +14,10 @@ from barnabas.backup.format import Group, Missing, Point, PointSummary, Quota, T
 from barnabas.backup.restoring.borrowing import OF_GROUPS, RIGHTS, Borrowed, utc_text
 from barnabas.backup.restoring.services import Pair, describes_its_cluster, is_sql_command_topic
 from barnabas.backup.restoring.settings import longer_retention, restored_settings
+from barnabas.backup.restoring.users import UsersPlan
 from barnabas.client.service_topics import WAITING_PREFIX, is_service_topic
 from barnabas.metadata.topic_configs import KAFKA_DEFAULTS, BrokerConfigs
-from barnabas.operations.backup_status import LINK_PREFIX
+from barnabas.operations.backup_status import LINK_PREFIX, Origin
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.wording import counted, listed
 from barnabas.protocol.acls import Acl
@@ -36,6 +37,7 @@ class Wanted:
     settings: Mapping[str, str] = field(default_factory=dict)
     skip_existing: bool = False
     with_acls: bool = False
+    with_users: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,6 +128,15 @@ class Plan:
     abandoned_links: Sequence[str] = ()
     inexact: Sequence[str] = ()
     lost: Sequence[Missing] = ()
+    users: UsersPlan = field(default_factory=UsersPlan)
+    origin: Origin | None = None
+    """With this, the cluster takes the place of the backup's, and its timer continues the backup."""
+
+    @property
+    def is_first_into_new(self) -> bool:
+        """Nothing tells a missing ACL or user from a removed one. They come before the first topic, so only once."""
+        has_begun = any(each.link == self.link for each in self.target.topics.values())
+        return _is_all_into_new(self.wanted, self.target) and not has_begun
 
     @property
     def refusals(self) -> list[str]:
@@ -217,9 +228,7 @@ def make_plan(point: Point, wanted: Wanted, target: Target, borrowed: Sequence[B
 
 
 def _takes_rights(plan: Plan) -> bool:
-    """Nothing tells a missing ACL from a revoked one. They come before a restore's first topic, so only once."""
-    has_begun = any(each.link == plan.link for each in plan.target.topics.values())
-    return plan.wanted.with_acls or (_is_all_into_new(plan.wanted, plan.target) and not has_begun)
+    return plan.wanted.with_acls or plan.is_first_into_new
 
 
 def _with_rights(plan: Plan) -> Plan:

@@ -6,10 +6,11 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
-from barnabas.backup.format import Point
+from barnabas.backup.format import Point, PointSummary
 from barnabas.backup.restoring import reading, services
 from barnabas.backup.restoring.plan import Existing, Plan, Target, TopicPlan, Wanted, chosen_names, link_name, make_plan
 from barnabas.backup.restoring.schemas import Comparison, registry_of
+from barnabas.backup.restoring.users import plan_users, saved_users
 from barnabas.backup.store import Store
 from barnabas.client.admin import BROKER, Admin, NewTopic, TopicDescription
 from barnabas.client.admin.concurrency import batches
@@ -19,7 +20,7 @@ from barnabas.client.offsets import required_offsets
 from barnabas.client.service_topics import is_service_topic
 from barnabas.metadata.topic_configs import BrokerConfigs, validate_topic_configs
 from barnabas.operations import backup_status
-from barnabas.operations.backup_status import LINK_PREFIX
+from barnabas.operations.backup_status import LINK_PREFIX, Origin
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.mirror.status import LinkStatus, list_links
 from barnabas.operations.tier.access import bucket_failures, for_all
@@ -52,12 +53,24 @@ async def plan_restore(admin: Admin, store: Store, wanted: Wanted) -> Plan:
     except WireError as error:
         raise InvalidInput(str(error.message)) from None
     plan = await _with_schemas(admin, store, make_plan(filling.point, wanted, target, filling.borrowed))
+    if not wanted.topics:
+        plan = await _with_users(admin, store, plan, points)
+        if wanted.with_acls or not target.is_in_use:
+            plan = replace(plan, origin=Origin(points[-1].cluster_id, points[-1].number))
     with bucket_failures():
         topics = await for_all(plan.topics, lambda topic: reading.with_its_records(store, topic))
     earlier = {link_name(each, wanted) for each in points} - {plan.link}
     abandoned = [link.name for link in links if link.name in earlier and not link.topics]
     remarks = [*plan.remarks, *manifests.remarks.values()]
     return replace(plan, topics=await _validated(admin, topics), abandoned_links=abandoned, remarks=remarks)
+
+
+async def _with_users(admin: Admin, store: Store, plan: Plan, points: Sequence[PointSummary]) -> Plan:
+    saved, corrupt = await saved_users(store, plan.point, points)
+    may_add = plan.wanted.with_users or plan.is_first_into_new
+    users = plan_users(plan.point, saved, await admin.describe_users(), may_add=may_add)
+    remarks = [*plan.remarks, *corrupt, *users.remarks]
+    return replace(plan, users=users, remarks=remarks, inexact=[*plan.inexact, *users.inexact])
 
 
 async def _target(admin: Admin, point: Point, wanted: Wanted, links: Sequence[LinkStatus]) -> Target:

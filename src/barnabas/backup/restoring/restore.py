@@ -1,6 +1,6 @@
 """Carries out a plan. Each step can be repeated, and the link shows the next run how far this one has come.
 
-1. The link is created, or gets this run's address. ACLs, quotas and the groups' settings come before any topic.
+1. The link is created, or gets this run's address. ACLs, quotas, users and groups' settings come before any topic.
 2. The brokers create read-only topics, and copy their batches.
 3. The groups get their offsets.
 4. A failover aborts the open transactions, and makes the topics writable. They then get their final settings.
@@ -24,13 +24,14 @@ from barnabas.backup.restoring.plan import Plan, TopicPlan
 from barnabas.backup.restoring.planning import with_records
 from barnabas.backup.restoring.settings import OF_TIERING, WHILE_COPYING
 from barnabas.backup.restoring.source import BackupSource
+from barnabas.backup.restoring.users import restore_users
 from barnabas.backup.store import Store
 from barnabas.client.admin import TOPIC, Admin, QuotaEntity
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError, raise_first
 from barnabas.metadata.mirror_records import MirrorState
 from barnabas.metadata.topic_configs import effective_value
-from barnabas.operations.backup_status import RaisedRetention, write_raised
+from barnabas.operations.backup_status import RaisedRetention, write_origin, write_raised
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Progress, Report, ignore
 from barnabas.operations.mirror.links import LinkSettings, Source, change_link, delete_link, store_link, unreached_by
@@ -64,6 +65,7 @@ class Restored:
     topics: list[str] = field(default_factory=list)
     failures: dict[str, str] = field(default_factory=dict)
     unmoved: dict[str, str] = field(default_factory=dict)
+    refused_users: dict[str, str] = field(default_factory=dict)
     retention: dict[str, dict[str, tuple[int, int]]] = field(default_factory=dict)
 
 
@@ -94,6 +96,7 @@ class _Restore:
         await self._link(address)
         await self._restore_acls()
         await self._restore_quotas()
+        result.refused_users.update(await restore_users(self._admin, plan.users))
         for refusal in await restore_group_settings(self._admin, plan.groups):
             self._report(Notice(refusal))
         topics = [topic for topic in plan.topics if topic.is_restored]
@@ -105,6 +108,7 @@ class _Restore:
             await self._restore_topics(last)
         await self._tell_the_doctor()
         if not result.failures:
+            await self._hand_over_the_backup()
             await delete_link(self._cluster, plan.link)
         return result
 
@@ -283,6 +287,14 @@ class _Restore:
                 await write_raised(self._admin, raised)
         except ClientError as error:
             self._report(Notice(f"`barnabas doctor` will not remind you to set the retention back: {error}"))
+
+    async def _hand_over_the_backup(self) -> None:
+        """Only a whole restore lets the timer add this cluster's points to the backup."""
+        try:
+            if self._plan.origin is not None and not self._plan.lost:
+                await write_origin(self._admin, self._plan.origin)
+        except ClientError as error:
+            self._report(Notice(f"to continue this backup, run `barnabas backup scheduled` once with --full: {error}"))
 
     async def _set(self, settings: Mapping[str, Mapping[str, str | None]]) -> None:
         changes = {name: values for name, values in settings.items() if values}

@@ -5,16 +5,18 @@ from __future__ import annotations
 import os
 import socket
 from contextlib import suppress
+from dataclasses import replace
 from typing import Final
 
+from barnabas.backup.saving.base import OtherCluster
 from barnabas.backup.saving.exclusions import name_idle_patterns
 from barnabas.backup.saving.lock import AnotherRun, now_ms
 from barnabas.backup.saving.run import RunOptions, RunResult, run_backup
 from barnabas.backup.saving.settings import BackupSettings
-from barnabas.backup.store import open_store
+from barnabas.backup.store import Store, open_store
 from barnabas.client.admin import Admin
 from barnabas.client.errors import ClientError
-from barnabas.operations.backup_status import Outcome, read_status, write_outcome
+from barnabas.operations.backup_status import Origin, Outcome, read_status, write_outcome
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report
 from barnabas.operations.wording import listed
@@ -30,7 +32,8 @@ async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, 
     async def tell(error: str | None) -> None:
         await write_outcome(admin, Outcome(now_ms(), host, settings.interval_ms, error))
 
-    last = (await read_status(admin)).success
+    status = await read_status(admin)
+    last = status.success
     if not is_full and last is not None and last.host != host and _is_same_turn(last):
         report(Notice(f"{last.host} has just taken the backup.", is_warning=False))
         return None
@@ -44,7 +47,8 @@ async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, 
     )
     try:
         await name_idle_patterns(admin, settings.exclusions, report)
-        result = await run_backup(admin, open_store(settings.url, settings.bucket_options), options, report)
+        store = open_store(settings.url, settings.bucket_options)
+        result = await _run_or_take_over(admin, store, options, status.origin, report)
     except (OperationError, ClientError) as error:
         if isinstance(error, AnotherRun) and not is_full:
             report(Notice(f"Nothing to do: {error}.", is_warning=False))
@@ -58,6 +62,19 @@ async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, 
     if problems := [*lacks, *result.spoilt[:3]]:
         await tell("; ".join(problems))
     return result
+
+
+async def _run_or_take_over(
+    admin: Admin, store: Store, options: RunOptions, origin: Origin | None, report: Report
+) -> RunResult:
+    """A restored cluster continues the backup that it came from. If that has grown since, the old cluster lives."""
+    try:
+        return await run_backup(admin, store, options, report)
+    except OtherCluster:
+        if origin is None or [Origin(it.cluster_id, it.number) for it in (await store.points())[-1:]] != [origin]:
+            raise
+    report(Notice("This cluster was restored from this backup, and continues it.", is_warning=False))
+    return await run_backup(admin, store, replace(options, is_full=True), report)
 
 
 def _is_same_turn(last: Outcome) -> bool:

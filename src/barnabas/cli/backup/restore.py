@@ -48,6 +48,9 @@ def restore(
     with_acls: Annotated[
         bool, typer.Option("--with-acls", help="Add the backup's ACLs and quotas, even to a cluster that is in use.")
     ] = False,
+    with_users: Annotated[
+        bool, typer.Option("--with-users", help="Add the backup's missing users, even to a cluster that is in use.")
+    ] = False,
     replication_factor: Annotated[
         int | None,
         typer.Option(min=1, max=32767, metavar="NUMBER", help="Replicas of each partition. Default: as before."),
@@ -69,7 +72,7 @@ def restore(
     *,
     access: Access,
 ) -> None:
-    """Bring a backup into this cluster: records with their offsets, settings, groups, ACLs and quotas.
+    """Bring a backup into this cluster: records with their offsets, settings, groups, users, ACLs and quotas.
 
     A cluster that is in use only gets the topics that it lacks. The brokers connect to this command to fetch the
     records. If it is interrupted, run it again.
@@ -80,8 +83,8 @@ def restore(
 
     if at is not None and point is not None:
         raise UsageError("give either --at or --point")
-    if with_acls and topics:
-        raise UsageError("give either --topics or --with-acls")
+    if (with_acls or with_users) and topics:
+        raise UsageError(f"give either --topics or {'--with-acls' if with_acls else '--with-users'}")
     wanted = plan.Wanted(
         topics=_names(topics or []),
         at_ms=None if at is None else parse_past_time(at, "--at", time.time_ns() // 1_000_000),
@@ -90,6 +93,7 @@ def restore(
         settings=parse_pairs(config, "--set"),
         skip_existing=skip_existing,
         with_acls=with_acls,
+        with_users=with_users,
     )
     (host, port), advertised = _address(listen, "--listen") or ("", 0), _address(advertise, "--advertise")
     if advertised is not None and advertised[0] in _ALL_ADDRESSES:

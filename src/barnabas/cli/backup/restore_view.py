@@ -30,6 +30,7 @@ def show_plan(plan: Plan) -> None:
     )
     groups = sum(bool(each.offsets) and each.name not in plan.target.active_groups for each in plan.groups)
     rest = f"{counted(len(plan.acls), 'ACL')} and {counted(len(plan.quotas), 'quota')}"
+    rest = f"{counted(len(plan.users.names), 'user')}, {rest}" if plan.users.names else rest
     say(f"with the offsets of {counted(groups, 'group')}" + ("" if plan.wanted.topics else f", {rest}"))
     topics_by_remark: dict[str, list[str]] = {}
     for topic in plan.topics:
@@ -62,12 +63,13 @@ def _remarks(plan: Plan, topic: TopicPlan) -> list[str]:
 
 
 def show_restored(plan: Plan, result: Restored | None, *, as_json: bool) -> None:
-    """`result` is None if nothing was done. Exits with 1 if a topic was refused, has failed or is lost."""
+    """`result` is None if nothing was done. Exits with 1 if a topic or a user was refused, has failed or is lost."""
     if as_json:
         show_json(_facts(plan, result or Restored()))
     elif result is not None:
         _show_result(plan, result)
     lost = [f"{each.name}: no point has it, because its runs could not read it ({each.reason})" for each in plan.lost]
+    lost += [f"user {name} is not restored: {why}" for name, why in (result or Restored()).refused_users.items()]
     if result is None:
         advice = "nothing was changed; --skip-existing leaves out the topics that the cluster has"
         is_taken = any(topic.action == "refuse" and topic.name in plan.target.topics for topic in plan.topics)
@@ -122,6 +124,8 @@ def _facts(plan: Plan, result: Restored) -> dict[str, Any]:
         ],
         "groups": [each.name for each in plan.groups],
         "unmoved_groups": result.unmoved,
+        "users": [name for name in plan.users.names if name not in result.refused_users],
+        "missing_users": sorted({*plan.users.left_out, *result.refused_users}),
         "acls": len(plan.acls),
         "quotas": len(plan.quotas),
         "inexact": list(plan.inexact),

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Final
+from typing import IO, Final
 
 import msgspec
 
@@ -80,10 +80,16 @@ class Backup:
     @classmethod
     def read(cls, file: Path | str) -> Backup:
         """The content of a file that `write` made. Raises OperationError for any other file."""
+        with open(file, "rb") as stream:
+            return cls.decode(stream, str(file))
+
+    @classmethod
+    def decode(cls, stream: IO[bytes], name: str) -> Backup:
+        """The backup in a stream of what `encode` returned. Raises OperationError, which has the `name`."""
         try:
-            with tarfile.open(file) as members:
+            with tarfile.open(fileobj=stream) as members:
                 content = {member.name: _content(members, member) for member in members.getmembers()}
-            [(end, snapshot)] = [(end, data) for name, data in content.items() if (end := parse_checkpoint_name(name))]
+            [(end, snapshot)] = [(end, data) for each, data in content.items() if (end := parse_checkpoint_name(each))]
             checkpoint = decode_checkpoint(snapshot)
             delta = MetadataDelta(EMPTY_IMAGE)
             for record in checkpoint.records:
@@ -93,7 +99,7 @@ class Backup:
             image = delta.apply(end.offset - 1, end.epoch)
             return cls(content[_CLUSTER].decode().strip(), end, snapshot, checkpoint.voters, image)
         except (tarfile.TarError, CorruptCheckpoint, RemoteProtocolError, KeyError, ValueError) as error:
-            raise OperationError(f"{file} is not a whole backup of barnabas metadata backup: {error}") from None
+            raise OperationError(f"{name} is not a whole backup of barnabas metadata backup: {error}") from None
 
     def encode(self) -> bytes:
         """The content of the backup file."""
