@@ -1,4 +1,4 @@
-"""Copies a host's folder to that host, and runs `barnabas secure install` there, with ssh and sudo."""
+"""Looks at a host, and installs Barnabas and the host's folder there, with ssh and sudo."""
 
 from __future__ import annotations
 
@@ -9,28 +9,85 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Sequence
+from enum import IntEnum
 from pathlib import Path
+from typing import Final
 
 from barnabas.operations.errors import OperationError
 
+_LINK: Final = "/usr/local/bin/barnabas"
+_INSTALL_PACKAGE: Final = f"""set -e; umask 022
+home=/opt/barnabas
+if [ -e {_LINK} ]; then
+    home=$(dirname "$(dirname "$(readlink -f {_LINK})")")
+    test -f "$home/pyvenv.cfg" || {{ echo "{_LINK} is not from a virtual environment: remove it" >&2; exit 1; }}
+fi
+"$home/bin/python" -m pip --version > /dev/null 2>&1 || python3 -m venv "$home"
+"$home/bin/python" -m pip install --quiet --disable-pip-version-check "./$1[all]"
+test -e {_LINK} || ln -sf "$home/bin/barnabas" {_LINK}
+"""
+"""The units' users must be able to read the program, whatever root's umask is."""
+
 
 class Unreachable(OperationError):
-    """The folder could not be copied to its host."""
+    """ssh or scp does not reach the host."""
 
 
-def install_on_host(folder: Path, host: str, options: Sequence[str], *, is_quiet: bool) -> None:
+class Content(IntEnum):
+    """What a host has of a node. The numbers are exit codes, because the terminal is needed for sudo's question."""
+
+    NOTHING = 0
+    DATA = 10
+    INSTALLATION = 11
+    """A node has run here, and its log directories are empty. Perhaps a disk is not mounted."""
+
+
+_LOOK: Final = f"""stamp=$1; shift
+for each in "$@"; do
+    if [ -d "$each" ] && ls -A "$each" | grep -qvx lost+found; then exit {Content.DATA:d}; fi
+done
+if [ -e "$stamp" ]; then exit {Content.INSTALLATION:d}; fi
+"""
+_SSH_FAILED: Final = 255
+
+
+def look_at_host(host: str, stamp: Path, log_directories: Sequence[Path], *, is_quiet: bool) -> Content:
+    """Changes nothing, and needs no Barnabas there. `stamp` is a file that an installed node has."""
+    _require("ssh")
+    command = shlex.join(["sudo", "sh", "-c", _LOOK, "sh", *map(str, (stamp, *log_directories))])
+    status = _ssh(host, command, is_quiet=is_quiet)
+    if status not in set(Content):
+        kind = Unreachable if status == _SSH_FAILED else OperationError
+        raise kind(f"cannot find out with ssh and sudo whether {host} has data, so nothing was changed")
+    return Content(status)
+
+
+def install_on_host(folder: Path, host: str, options: Sequence[str], package: Path | None, *, is_quiet: bool) -> None:
     """The copy has a new name, so that no earlier file is in it. It has keys, so it also goes after a failure."""
-    for program in (program for program in ("ssh", "scp") if shutil.which(program) is None):
-        raise OperationError(f"{program} is missing. Install it, or run `barnabas secure install` on each host")
-    name, output = f"barnabas-{os.urandom(4).hex()}", sys.stderr if is_quiet else None
+    _require("ssh", "scp")
+    name = f"barnabas-{os.urandom(4).hex()}"
     with tempfile.TemporaryDirectory(dir=folder.parent) as scratch:
         shutil.copytree(folder, Path(scratch, name, folder.name))
+        if package is not None:
+            shutil.copyfile(package, Path(scratch, name, package.name))
         Path(scratch, name).chmod(0o700)
         words = ["scp", "-rp", name, f"[{host}]:" if ":" in host else f"{host}:"]
-        if subprocess.run(words, cwd=scratch, stdout=output).returncode:
+        if subprocess.run(words, cwd=scratch, stdout=sys.stderr if is_quiet else None).returncode:
             raise Unreachable(f"scp cannot copy to {host}, so this host and the later ones are not installed")
     script = f'trap "rm -r {name}" EXIT; trap "exit 1" HUP INT TERM; '
-    script += "p=/usr/local/bin/barnabas; test -x $p || p=barnabas; "  # on Red Hat's systems, sudo does not look there
+    if package is not None:
+        script += f"{shlex.join(['sudo', 'sh', '-c', _INSTALL_PACKAGE, 'sh', f'{name}/{package.name}'])} || exit; "
+    script += f"p={_LINK}; test -x $p || p=barnabas; "  # on Red Hat's systems, sudo does not look there
     script += f"sudo $p secure install {shlex.join([f'{name}/{folder.name}', *options])}"
-    if subprocess.run(["ssh", "-t", host, f"sh -c {shlex.quote(script)}"], stdout=output).returncode:
+    if _ssh(host, script, is_quiet=is_quiet):
         raise OperationError(f"the installation has failed on {host}, so the later hosts are not installed")
+
+
+def _ssh(host: str, script: str, *, is_quiet: bool) -> int:
+    words = ["ssh", "-t", host, f"sh -c {shlex.quote(script)}"]
+    return subprocess.run(words, stdout=sys.stderr if is_quiet else None).returncode
+
+
+def _require(*programs: str) -> None:
+    for program in (program for program in programs if shutil.which(program) is None):
+        raise OperationError(f"{program} is missing. Install it, or run `barnabas secure install` on each host")

@@ -74,7 +74,8 @@ class Installation:
 
     def check(self, part: str) -> None:
         """Changes nothing. Raises OperationError."""
-        run_task(self._wanted, "check", part, partial(self._stage, part))
+        if warning := run_task(self._wanted, "check", part, partial(self._stage, part)).warning:
+            self._tell(f"warning: {warning}")
 
     def _take(self, step: Step) -> None:
         match step:

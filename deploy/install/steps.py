@@ -22,6 +22,7 @@ from barnabas.deploy.install.units import (
     file_of,
     service_of,
     service_text,
+    stamp_of,
     unit_of,
     user_of,
 )
@@ -306,4 +307,4 @@ def _stamp(wanted: Wanted, part: str) -> File:
     """Says what the unit was last started with. A renewed certificate needs no restart, so it does not count."""
     files = [file for file in files_of(wanted, part) if file.path.name not in (AUTHORITY_FILE, certificate_of(part))]
     digest = hashlib.sha256(b"\0".join([wanted.version.encode(), *(file.content for file in files)])).hexdigest()
-    return File(wanted.config_directory / f".{part}.started", f"{digest}\n".encode(), mode=0o600)
+    return File(stamp_of(wanted.config_directory, part), f"{digest}\n".encode(), mode=0o600)

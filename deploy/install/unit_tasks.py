@@ -53,6 +53,7 @@ class Outcome(msgspec.Struct):
     is_cluster_down: bool = False
     objection: str | None = None
     """Why the node should not stop now."""
+    warning: str | None = None
 
 
 def _check(part: str, file: Path) -> Outcome:

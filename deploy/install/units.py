@@ -74,6 +74,11 @@ def file_of(unit: str) -> Path:
     return UNITS / unit.replace(f"@{NODE}", "@")
 
 
+def stamp_of(config_directory: Path, part: str) -> Path:
+    """The file exists once the part has been started on this host."""
+    return config_directory / f".{part}.started"
+
+
 def user_of(part: str) -> str:
     """A backup reads the node's data."""
     return NODE_USER if part in (NODE, BACKUP) else f"barnabas-{part}"

@@ -67,7 +67,7 @@ class Folder:
         nodes = node_settings.of_first_nodes(
             plan,
             admin,
-            cluster_id=uuid_text(random_uuid(os.urandom)),
+            cluster_id=_new_cluster_id(),
             data_directory=data_directory,
             metrics_password=new_password(),
         )
@@ -78,7 +78,7 @@ class Folder:
         return folder
 
     def plan(self) -> Plan:
-        nodes = self._nodes()
+        nodes = self.nodes()
         controllers = [host for host, settings in nodes.items() if node_settings.is_controller(settings)]
         if not controllers or "ssl.keystore.location" not in nodes[controllers[0]]:
             raise OperationError(f"{self._directory} has no controller's {SETTINGS_FILE} from `barnabas secure init`")
@@ -95,7 +95,7 @@ class Folder:
         """Write what is missing or out of date. Certificates stay, and nodes' files change only with the quorum."""
         for node in (node for node in self.removed() if node.folder in {each.folder for each in plan.nodes}):
             raise OperationError(f"the removal of {node.name} is not complete: first run `barnabas secure deploy`")
-        nodes = self._nodes()
+        nodes = self.nodes()
         first, model = next((host, it) for host, it in nodes.items() if node_settings.is_controller(it))
         texts, variables = self._service_files(plan, nodes, model)
         self.save(plan)
@@ -108,7 +108,7 @@ class Folder:
                 file = self.path_of(node.folder) / SETTINGS_FILE
                 self.warnings.append(f"{file} follows that of {first.name}. Check for this host: {', '.join(names)}")
         has_new_quorum = plan.growth is not None or any(self.removed().values())
-        for node, settings in self._nodes().items() if has_new_quorum else ():
+        for node, settings in self.nodes().items() if has_new_quorum else ():
             text = _text(self._directory / node.folder / SETTINGS_FILE)
             changes = node_settings.for_quorum(plan, node, settings)
             self._put(node.folder, SETTINGS_FILE, node_settings.changed_text(text, changes))
@@ -122,9 +122,26 @@ class Folder:
             parts = (f"{it}.{kind}" for it in ("server", FORWARDER, NOTIFY, BACKUP) for kind in ("properties", "env"))
             self.revocations.note(node.folder)
             self._delete(node.folder, (NODE_FILE, *parts))
-        for name, text in monitoring_files(plan, self._nodes()).items():
+        for name, text in monitoring_files(plan, self.nodes()).items():
             write_secret(self._directory / name, text)
         self._update_clients(plan, has_new_quorum=has_new_quorum)
+
+    def begin_anew(self, admin: Login) -> None:
+        """Make the nodes' files those of a new cluster, with the present controllers and users.
+
+        It gets another id, so that no old host can join it, and no backup takes it for the old one.
+        """
+        self.write(self.plan())
+        for node in self.removed():
+            self.revocations.revoke(node.folder)
+            self.forget(node)
+        self.save(plan := replace(self.plan(), growth=None))
+        changes = node_settings.for_new_cluster(
+            plan, self.nodes(), admin, _new_cluster_id(), self.revocations.refused()
+        )
+        for node, own in changes.items():
+            text = _text(self.path_of(node.folder) / SETTINGS_FILE)
+            self._put(node.folder, SETTINGS_FILE, node_settings.changed_text(text, own))
 
     def _service_files(
         self, plan: Plan, nodes: Mapping[Host, Mapping[str, str]], model: Mapping[str, str]
@@ -157,7 +174,7 @@ class Folder:
         """Only `services.json`."""
         hosts = {role: [*on] for role, on in plan.services.items()}
         services = _Services(hosts, {**plan.logins}, plan.timers, plan.growth, plan.last_removed_id)
-        if services != _Services():
+        if services != _Services() or (self._directory / _SERVICES).exists():
             write_secret(self._directory / _SERVICES, msgspec.json.format(msgspec.json.encode(services)) + b"\n")
 
     def remove_node(self, node: Host, *, is_controller: bool) -> None:
@@ -219,7 +236,8 @@ class Folder:
     def _client_text(self, plan: Plan, login: Login) -> str:
         return ClientAccess(plan.bootstrap, login.user, login.password, self._authority.file).properties
 
-    def _nodes(self) -> dict[Host, dict[str, str]]:
+    def nodes(self) -> dict[Host, dict[str, str]]:
+        """The settings of each node of the cluster."""
         found = {}
         for file in self._directory.glob(f"*/{SETTINGS_FILE}"):
             if file.with_name(REMOVED).exists():
@@ -255,6 +273,10 @@ class Folder:
         if _text(folder / name) != text:
             write_secret(folder / name, text)
             self.changed[folder_name] = folder
+
+
+def _new_cluster_id() -> str:
+    return uuid_text(random_uuid(os.urandom))
 
 
 def _text(file: Path) -> str:

@@ -6,7 +6,7 @@ import base64
 import hashlib
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -19,6 +19,7 @@ from barnabas.metadata.setting_values import list_items
 from barnabas.metadata.users import LEAST_ITERATIONS, SALT_BYTES
 from barnabas.net.addresses import host_port_text, parse_host_port
 from barnabas.runtime.settings.paths import Use, paths_in
+from barnabas.server.listeners.refused_certificates import REFUSED_SERIALS
 from barnabas.server.startup import initial_acls, initial_users
 
 SETTINGS_FILE: Final = "server.properties"
@@ -26,11 +27,14 @@ METRICS_PASSWORD: Final = "barnabas.metrics.password"
 _REAUTHENTICATION_MS: Final = 3_600_000
 _OFFSETS: Final = {CLIENTS: 0, CONTROLLERS: 1, BROKERS: 2}
 _VOTERS: Final = "controller.quorum.voters"
+_BOOTSTRAP: Final = "controller.quorum.bootstrap.servers"
+_CLUSTER_ID: Final = "barnabas.cluster.id"
+_MIN_IN_SYNC: Final = "min.insync.replicas"
 _REJOIN: Final = "barnabas.auto.rejoin"
 _CONTROLLER_AUTH: Final = f"listener.name.{CONTROLLERS.lower()}.ssl.client.auth"
 _NOT_INHERITED: Final = (
     *(initial_users.SETTING, initial_acls.SETTING, "barnabas.host.id", "broker.rack"),
-    *(_REJOIN, _CONTROLLER_AUTH, "min.insync.replicas"),
+    *(_REJOIN, _CONTROLLER_AUTH, _MIN_IN_SYNC),
 )
 
 
@@ -38,21 +42,49 @@ def of_first_nodes(
     plan: Plan, admin: Login, *, cluster_id: str, data_directory: str, metrics_password: str
 ) -> dict[Host, dict[str, str]]:
     """Each is a broker and a controller. Formatting them creates the users and their ACLs."""
-    acls = [acl for role, login in plan.logins.items() for acl in acls_for(role, login.user)]
     shared = {
         "controller.listener.names": CONTROLLERS,
-        _VOTERS: ",".join(f"{each.node_id}@{each.address(1)}" for each in plan.controllers),
         _REJOIN: "true",
         METRICS_PASSWORD: metrics_password,
         "log.dirs": data_directory,
         **_replication(plan),
         **protection(plan.config_directory, "broker,controller", admin.user),
         "connections.max.reauth.ms": str(_REAUTHENTICATION_MS),
-        "barnabas.cluster.id": cluster_id,
-        initial_users.SETTING: ",".join(map(_first_user, (admin, *plan.logins.values()))),
-        **({initial_acls.SETTING: initial_acls.setting_of(acls)} if acls else {}),
+        **_beginning(plan, admin, cluster_id),
     }
     return {host: _own(host, "broker,controller", is_scraped=True) | shared for host in plan.controllers}
+
+
+def for_new_cluster(
+    plan: Plan, nodes: Mapping[Host, Mapping[str, str]], admin: Login, cluster_id: str, refused: Collection[str]
+) -> dict[Host, dict[str, str | None]]:
+    """The changes with which the plan's nodes begin another cluster. None removes a setting.
+
+    The old cluster's metadata had the `refused` serial numbers, and the `min.insync.replicas` that later nodes lack.
+    """
+    beginning, of_controllers = _beginning(plan, admin, cluster_id), (initial_users.SETTING, initial_acls.SETTING)
+    in_sync = next(filter(None, (nodes[it].get(_MIN_IN_SYNC) for it in plan.controllers)), str(plan.min_in_sync))
+    changes: dict[Host, dict[str, str | None]] = {}
+    for host, settings in nodes.items():
+        serials = sorted({*list_items(settings.get(REFUSED_SERIALS, "")), *refused})
+        changes[host] = {_BOOTSTRAP: None, **beginning, REFUSED_SERIALS: ",".join(serials) or None}
+        changes[host] |= {name: beginning.get(name) if host in plan.controllers else None for name in of_controllers}
+        if host in plan.controllers:
+            changes[host][_MIN_IN_SYNC] = in_sync
+    return changes
+
+
+def can_begin_cluster(plan: Plan, nodes: Mapping[Host, Mapping[str, str]]) -> bool:
+    """Whether empty hosts would elect a leader with these settings, and have the users of all services."""
+    users = [f"[name={login.user}," for login in plan.logins.values()]
+    return len({it.get(_CLUSTER_ID) for it in nodes.values()}) == 1 and all(
+        nodes[host].get(_VOTERS) and all(user in nodes[host].get(initial_users.SETTING, "") for user in users)
+        for host in plan.controllers
+    )
+
+
+def log_directories_of(settings: Mapping[str, str]) -> list[Path]:
+    return [each.path for each in paths_in(settings) if each.use is Use.LOG_DIRECTORY]
 
 
 def of_later_broker(host: Host, model: Mapping[str, str]) -> dict[str, str]:
@@ -75,7 +107,7 @@ def for_quorum(plan: Plan, host: Host, settings: Mapping[str, str]) -> dict[str,
     No node keeps a list of first voters. New controllers that cannot reach the old would begin a cluster with it.
     """
     changes: dict[str, str | None] = {_VOTERS: None}
-    changes["controller.quorum.bootstrap.servers"] = ",".join(each.address(1) for each in plan.controllers)
+    changes[_BOOTSTRAP] = ",".join(each.address(1) for each in plan.controllers)
     if plan.growth and plan.growth.raises_replicas:
         changes |= {name: it for name, it in _replication(plan).items() if name in settings}
     if host in plan.controllers and not is_controller(settings):
@@ -117,10 +149,20 @@ def every_address(host: str) -> str:
     return "::" if ":" in host else "0.0.0.0"
 
 
+def _beginning(plan: Plan, admin: Login, cluster_id: str) -> dict[str, str]:
+    acls = [acl for role, login in plan.logins.items() for acl in acls_for(role, login.user)]
+    return {
+        _CLUSTER_ID: cluster_id,
+        _VOTERS: ",".join(f"{each.node_id}@{each.address(1)}" for each in plan.controllers),
+        initial_users.SETTING: ",".join(map(_first_user, (admin, *plan.logins.values()))),
+        **({initial_acls.SETTING: initial_acls.setting_of(acls)} if acls else {}),
+    }
+
+
 def _replication(plan: Plan) -> dict[str, str]:
     return {
         "default.replication.factor": str(plan.replicas),
-        "min.insync.replicas": str(plan.min_in_sync),
+        _MIN_IN_SYNC: str(plan.min_in_sync),
         "offsets.topic.replication.factor": str(plan.replicas),
         "transaction.state.log.replication.factor": str(plan.replicas),
         "transaction.state.log.min.isr": str(plan.min_in_sync),

@@ -46,6 +46,9 @@ class Revocations:
         self._write(serials)
         return serials.refused
 
+    def refused(self) -> list[str]:
+        return self._read().refused
+
     def _read(self) -> _Serials:
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=_Serials) if self._file.exists() else _Serials()

@@ -20,6 +20,8 @@ pytestmark = pytest.mark.skipif((lacks := machines.missing() or network.missing(
 NODES = [f"node-{number}.example" for number in (1, 2, 3, 4)]
 ADMIN = 'admin="--command-config secure/client.properties"\n'
 USER = f"/opt/barnabas/bin/python -P {ROOT}/tests/support/deploy/production_user.py"
+DEPLOY = "barnabas secure deploy"
+"""These hosts have Barnabas already. `test_lost_site.py` runs the page's line, with its package."""
 ONE_CONTROLLER, ONE_CONTROLLER_AND_REPLICA = 1, 2
 """The notes that `doctor` has for a single node."""
 LATER = "shop.wakes --command-config secure/client-anna.properties"
@@ -47,7 +49,7 @@ def healthy(desk, notes=0):
 
 def set_up(desk, nodes):
     desk.run(*scripts_under("Write the cluster's files"))
-    desk.run(scripts_under("Install each host")[0])
+    desk.run(DEPLOY)
     said = healthy(desk)
     assert all(f"https://node-3.example:{port}" in said for port in (8080, 8081, 8082, 8083, 8088)), said
     for node in nodes[:3]:
@@ -90,7 +92,7 @@ def assert_three_replicas(desk):
 
 def repeat(desk, nodes):
     before = [node.processes() for node in nodes]
-    assert "write" not in desk.run(scripts_under("Install each host")[0])
+    assert "write" not in desk.run(DEPLOY)
     assert [node.processes() for node in nodes] == before
 
 
@@ -149,7 +151,7 @@ def rotate_a_service(desk, nodes):
 
 def rotate_the_forwarder(desk, nodes):
     desk.run("barnabas secure rotate forwarder")
-    desk.run(scripts_under("Install each host")[0])
+    desk.run(DEPLOY)
     desk.run(f"{ADMIN}barnabas user remove barnabas-forwarder --yes $admin")
     desk.run(f"echo again | barnabas produce {LATER} --delay 1s")
     eventually(lambda: desk.run(f"barnabas consume {LATER}").split() == ["wake", "again"])

@@ -7,25 +7,32 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import Final
 
 import msgspec
 
+from barnabas.backup.saving.trial import try_bucket
 from barnabas.cli.backup import saving
 from barnabas.cli.cluster import notify
+from barnabas.cli.connection.session import in_trio
 from barnabas.cli.failures import EXIT_USAGE
 from barnabas.cli.terminal.error_messages import explain
 from barnabas.deploy.install.unit_tasks import TASKS, Outcome
-from barnabas.deploy.install.units import BACKUP, NOTIFY
+from barnabas.deploy.install.units import NOTIFY, TIMERS
 
-_READERS: Final = {NOTIFY: notify.read_settings, BACKUP: saving.read_settings}
+
+def _check_timer(part: str, file: Path) -> Outcome:
+    """A mistake would silence the host, or end its backups."""
+    if part == NOTIFY:
+        notify.read_settings(file)
+        return Outcome()
+    return Outcome(warning=in_trio(try_bucket, saving.read_settings(file)[1]))
 
 
 def main(task: str, part: str, file: str) -> None:
     try:
         outcome = TASKS[task](part, Path(file))
-        if task == "check" and part in _READERS:
-            _READERS[part](Path(file))  # a mistake would silence the host, or end its backups
+        if task == "check" and part in TIMERS:
+            outcome = _check_timer(part, Path(file))
     except Exception as error:
         if (failure := explain(error)) is None:
             raise
