@@ -35,7 +35,7 @@ QUIET_SECONDS: Final = 15.0
 _REFUSED: Final = (ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
 _QUIET_PAUSE: Final = 0.02
 _LEAST_QUIET_TRIES: Final = 5
-_PATIENCE: Final = 5.0
+_TIMEOUT: Final = 5.0
 """Seconds to wait for one broker. By then the holds of the others are long over."""
 
 
@@ -64,7 +64,7 @@ async def read_between_commits(
         if reader.has_asked_to_hold:
             if (pause := next(pauses, None)) is None:
                 break
-            await trio.sleep(max(pause, min(trio.current_time() - began, _PATIENCE)))  # the brokers rest that long
+            await trio.sleep(max(pause, min(trio.current_time() - began, _TIMEOUT)))  # the brokers rest that long
         elif tries < _LEAST_QUIET_TRIES or trio.current_time() < deadline:
             await trio.sleep(_QUIET_PAUSE)
         else:
@@ -177,7 +177,7 @@ class _Reader(Generic[T]):
 
 async def _ask_all(brokers: Collection[int], ask: Callable[[int], Awaitable[T]]) -> Mapping[int, T | ClientError]:
     async def patiently(broker: int) -> T:
-        with trio.move_on_after(_PATIENCE):
+        with trio.move_on_after(_TIMEOUT):
             return await ask(broker)
         raise TimedOut(f"broker {broker} does not respond")
 
