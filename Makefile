@@ -41,7 +41,7 @@ PYTEST = $(BIN)/python -m pytest -q -ra --continue-on-collection-errors --costs=
 SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
 # TEST_SEED, or else the date of the last commit.
 THE_SEED = $$($(BIN)/python -m tests.support.seed)
-KINDS := hosts restored upgrades permissions clients delays streams connect comparisons sql power replays shapes standard journeys mirror lineages year durability
+KINDS := hosts restored backups upgrades permissions clients delays streams connect comparisons sql power replays shapes standard journeys mirror lineages year durability
 LINTERS := $(addprefix lint-,format ruff mypy security-events database-to-lake pyright imports)
 
 test-long: $(VENV)/installed-check ## run the other tests of real clusters, and a sample of each simulation

@@ -29,6 +29,13 @@ def _restored(seed, trace):
     run_restored(seed, trace, snapshots=has_snapshots(seed))
 
 
+def _backups(seed, trace):
+    from tests.simulation.scripted.backups.stories import STORIES
+
+    for play in STORIES.values():
+        play(seed, trace)
+
+
 def _hosts(seed, _trace):
     from tests.simulation.scripted.hosts import silence
 
@@ -140,6 +147,7 @@ def _year(seed, trace):
 KINDS: Final = {
     "cluster": Kind(100, takes_seconds=True),
     "restored": Kind(20, _restored),
+    "backups": Kind(20, _backups),
     "hosts": Kind(48, _hosts),
     "permissions": Kind(20, _permissions),
     "clients": Kind(50, _clients),

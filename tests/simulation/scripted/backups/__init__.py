@@ -1,0 +1,1 @@
+"""Real backup runs and restores, between two simulated clusters and a simulated bucket."""
