@@ -184,6 +184,8 @@ class PointSummary(Struct, frozen=True, kw_only=True):
     added: int = 0
     missing: int = 0
     has_metadata: bool = False
+    is_inexact: bool = False
+    """Release 0.6 has not noted this."""
 
 
 class Lock(Struct, frozen=True):

@@ -19,6 +19,7 @@ def summary_of(point: Point, host: str, added: int) -> PointSummary:
         added=added,
         missing=len(point.missing),
         has_metadata=point.metadata is not None,
+        is_inexact=bool(point.inexact),
     )
 
 

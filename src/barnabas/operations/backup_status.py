@@ -31,6 +31,8 @@ class Outcome(msgspec.Struct, frozen=True):
     host: str
     interval_ms: int
     error: str | None = None
+    inexact_points: int = 0
+    """So many of the newest points are inexact."""
 
 
 class RaisedRetention(msgspec.Struct, frozen=True):

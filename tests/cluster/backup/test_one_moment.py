@@ -36,6 +36,7 @@ def test_a_point_is_inexact_if_no_hold_is_granted(barnabas, saved, monkeypatch):
     assert "no moment between two commits" in saved.point().inexact
     assert saved.point().inexact in warning
     assert saved.values("orders") == [b"a"]
+    assert saved.command("list").stdout.split()[-1] == "inexact"
 
 
 def test_a_cluster_without_transactions_needs_no_hold(tmp_path):

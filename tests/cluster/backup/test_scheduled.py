@@ -9,7 +9,7 @@ import pytest
 import trio
 
 from barnabas.backup.format import metadata_name
-from barnabas.backup.saving import lock
+from barnabas.backup.saving import lock, moment
 from barnabas.client.blocking import Admin, Producer
 from barnabas.deploy.secure.backup_settings import BACKUP_GRANTS
 from barnabas.local.services.grants import acls_of
@@ -106,6 +106,19 @@ def test_a_forbidden_topic_is_never_silently_missing(site, denied):
     [(check, problem)] = site.findings()
     assert (check, "point 1 lacks topic orders" in problem) == ("backup-failed", True)
     site.set("backup.exclude.topics=logs, ord.*")
+    assert (site.run().returncode, site.findings()) == (0, [])
+
+
+def test_the_doctor_hears_of_three_inexact_points_in_a_row(site, monkeypatch):
+    async def without_a_gap(cluster, partitions, read):
+        return await read(), "there was no gap"
+
+    site.write()
+    with monkeypatch.context() as patch:
+        patch.setattr(moment, "read_between_commits", without_a_gap)
+        assert (site.run().returncode, site.run().returncode, site.findings()) == (0, 0, [])
+        site.run()
+    assert site.findings() == [("backup-inexact", "its last 3 points are inexact")]
     assert (site.run().returncode, site.findings()) == (0, [])
 
 

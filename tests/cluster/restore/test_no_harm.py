@@ -1,5 +1,7 @@
 """A restore harms nothing that a cluster has, and omits nothing that the backup has."""
 
+import re
+
 import pytest
 from msgspec.structs import replace
 
@@ -96,6 +98,32 @@ def test_the_backups_own_cluster_is_in_use_even_without_a_topic(backup):
         own.must("topic delete only --yes")
         facts = own.must(f"backup restore {backup} --json").json
         assert (facts["quotas"], [each["name"] for each in facts["topics"] if each["restored"]]) == (0, ["only"])
+
+
+def test_a_group_that_may_have_run_on_is_named_with_the_command_that_skips(backup):
+    with kafka(topics=["orders"]) as running:
+        own = Site(running)
+        own.write("orders", b"a", b"b", b"c")
+        own.commit("behind", "orders", 1)
+        own.commit("finished", "orders", 3)
+        own.must(f"backup run {backup}")
+        own.must("topic delete orders --yes")
+        said = " ".join(own.refusal(f"backup restore {backup} --topics orders").split())
+        assert "group behind may have processed up to 2 records of orders" in said
+        assert "group finished" not in said
+        own.must(f"backup restore {backup} --topics orders --yes")
+        own.must(re.search("`barnabas (group reset-offsets .*?)`", said)[1])
+        with own.admin() as admin:
+            assert admin.group_offsets("behind")["orders", 0].offset >= 3
+
+
+def test_the_marker_of_a_restore_is_no_dead_letter(backup):
+    with kafka() as old, kafka() as new:
+        old.create_queues(["mails"])
+        Site(old).must(f"backup run {backup}")
+        Site(new).must(f"backup restore {backup}")
+        assert "dlq.mails" in Site(new).must("topic list").out
+        assert "dead letter" not in Site(new).must("doctor").out
 
 
 def test_a_cluster_in_use_keeps_its_empty_topic_and_its_groups_settings(used, backup):

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from shlex import quote
 from typing import Literal
 
 import xxhash
@@ -53,13 +54,15 @@ class Existing:
 class Target:
     """The cluster, as far as a plan depends on it. `brokers` also counts those that are down.
 
-    `is_in_use`: it is the backup's own cluster, or clients have written to a topic that is not of this restore.
+    `is_own`: the point is of this cluster. `is_in_use`: that, or clients have written to a topic that is not of this
+    restore.
     """
 
     brokers: int
     defaults: BrokerConfigs
     brokers_down: int = 0
     is_in_use: bool = False
+    is_own: bool = False
     has_bucket: bool = False
     has_authorizer: bool = True
     topics: Mapping[str, Existing] = field(default_factory=dict)
@@ -273,9 +276,28 @@ def _with_its_gaps(plan: Plan, borrowed: Sequence[Borrowed]) -> Plan:
     inexact = [point.inexact] if point.inexact and restored else []
     inexact += [str(each) for each in borrowed if matters(each.gap)]
     inexact += [f"the backup lacks {each}" for each in lacking]
+    inexact += _rewound_groups(plan)
     others = [it for it in point.missing if it not in lacking and it.kind != "topic" and (is_all or it.kind == "group")]
     remarks = [*plan.remarks, *(f"the backup lacks {each}" for each in others)]
     return replace(plan, inexact=inexact, lost=lost, remarks=remarks)
+
+
+def _rewound_groups(plan: Plan) -> Iterator[str]:
+    """A group that has run on after the point goes back, while its results stay. Its later offsets were deleted."""
+    topics = {it.name: it.source.partitions for it in plan.topics if it.is_restored and it.name == it.source.name}
+    for group in plan.groups if plan.target.is_in_use else ():
+        has_run_on = plan.target.is_own or group.name in plan.target.groups
+        if not has_run_on or group.type == "share" or group.name in plan.target.active_groups:
+            continue
+        behind = Counter[str]()
+        for each in (it for it in group.offsets if it.topic in topics):
+            behind[each.topic] += topics[each.topic][each.partition].end - each.offset
+        for topic, count in sorted((+behind).items()):
+            yield (
+                f"group {group.name} may have processed up to {counted(count, 'record')} of {topic} after the point, "
+                "and would do so again. If it had caught up, skip them before you start it: `barnabas group "
+                f"reset-offsets {quote(group.name)} --topic {topic} --to-latest --execute`"
+            )
 
 
 def _topic(source: Topic, point: int, name: str, link: str, wanted: Wanted, target: Target) -> TopicPlan:
@@ -291,7 +313,7 @@ def _topic(source: Topic, point: int, name: str, link: str, wanted: Wanted, targ
     if action == "replace":
         action, reason = _for_an_empty_topic(source, name, wanted, target)
     if action == "refuse" and wanted.skip_existing:
-        action = "skip"
+        action, reason = "skip", "the cluster has it"
     plan = TopicPlan(source=source, point=point, name=name, action=action, replication_factor=replicas, reason=reason)
     return replace(plan, settings=settings, remarks=remarks) if plan.is_restored else plan
 

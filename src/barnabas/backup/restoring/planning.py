@@ -88,7 +88,8 @@ async def _target(admin: Admin, point: Point, wanted: Wanted, links: Sequence[Li
     }
     names, topics = set(chosen_names(point, wanted).values()), await admin.list_topics()
     filled = await with_records(admin, [each for each in topics if each.name in names and each.name not in owners])
-    is_in_use = bool(wanted.topics) or cluster.cluster_id == point.cluster_id
+    is_own = cluster.cluster_id == point.cluster_id
+    is_in_use = is_own or bool(wanted.topics)
     if not is_in_use:
         own = {name for name, link in owners.items() if link == link_name(point, wanted)}
         is_in_use = await _has_had_clients(admin, topics, {*own, backup_status.TOPIC, settings.get(AUDIT_TOPIC, "")})
@@ -99,6 +100,7 @@ async def _target(admin: Admin, point: Point, wanted: Wanted, links: Sequence[Li
         brokers_down=len(cluster.brokers) - len(running),
         defaults=BrokerConfigs({}, {}, settings),
         is_in_use=is_in_use,
+        is_own=is_own,
         has_bucket=bool(settings.get(URL)),
         has_authorizer=acls is not None,
         topics={each.name: Existing(each.name in filled, owners.get(each.name, ""), each.topic_id) for each in topics},

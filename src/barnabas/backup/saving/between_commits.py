@@ -138,6 +138,8 @@ class _Reader(Generic[T]):
         """A commit that is decided meanwhile moves the end of the coordinators' log.
 
         One that was decided before may lack markers. It is then still open in some partition, though not ongoing.
+        Or a marker is not replicated yet. Apache Kafka's leader has closed the transaction then, but its coordinator
+        has not.
         """
         log = [(TRANSACTIONS_TOPIC, number) for number in coordinators]
         before = await self._ends(log)
@@ -155,6 +157,8 @@ class _Reader(Generic[T]):
             is_ending = any(each.state != "Ongoing" for each in listed)
             if is_ending or not opened <= await self._open_transactions(unstable):
                 raise _Disturbed("transactions ended during each try")
+        if unstable and await list_transactions(self._cluster, states=["PrepareCommit"]):
+            raise _Disturbed("transactions ended during each try")
         if await self._ends(log) != before:
             raise _Disturbed("transactions began or ended during each try")
         return result

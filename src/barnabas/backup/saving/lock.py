@@ -111,7 +111,10 @@ async def locked(store: Store, report: Report) -> AsyncIterator[LockedCatalog]:
             raise AnotherRun(f"another run has just begun to write to {store.url}")
         return catalog, present
 
-    held = LockedCatalog(store, *await _write(store, catalog, version, on_top_of))
+    try:
+        held = LockedCatalog(store, *await _write(store, catalog, version, on_top_of))
+    except Full as error:  # a store that notices its quota late has grown beyond it by more than the reserve
+        raise BucketFailed(f"{error}; add room for one run, and give that a shorter time to keep points") from error
     try:
         async with Background() as nursery:
             nursery.start_soon(held.renew_forever)

@@ -16,6 +16,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
+from itertools import takewhile
 from pathlib import Path
 from typing import Final
 
@@ -72,6 +73,8 @@ class RunResult:
     missing: Sequence[Missing]
     removed: Sequence[int]
     spoilt: Sequence[str]
+    inexact_points: int
+    """So many of the newest points are inexact."""
 
 
 async def run_backup(admin: Admin, store: Store, options: RunOptions, report: Report = ignore) -> RunResult:
@@ -108,7 +111,8 @@ class _Run:
             point = await self._take(cluster_id, old, sizes)
             summary = await self._commit(point, pruning)
         await pruning.finish()
-        return RunResult(summary, point.missing, pruning.removed, spoilt)
+        inexact = sum(1 for _ in takewhile(lambda it: it.is_inexact, reversed(held.catalog.points)))
+        return RunResult(summary, point.missing, pruning.removed, spoilt, inexact)
 
     async def _take(self, cluster_id: str, old: Sequence[Topic], sizes: Mapping[str, int]) -> Point:
         survey, logs = self._survey, self._logs

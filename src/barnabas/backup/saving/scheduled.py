@@ -29,8 +29,8 @@ async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, 
     """None if another host is taking this backup, or has just taken it for the same turn of the timers."""
     host = socket.gethostname()
 
-    async def tell(error: str | None) -> None:
-        await write_outcome(admin, Outcome(now_ms(), host, settings.interval_ms, error))
+    async def tell(error: str | None, inexact_points: int = 0) -> None:
+        await write_outcome(admin, Outcome(now_ms(), host, settings.interval_ms, error, inexact_points))
 
     status = await read_status(admin)
     last = status.success
@@ -57,8 +57,8 @@ async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, 
             await tell(str(error))
         raise
     lacks = [f"point {result.point.number} lacks {listed(result.missing, most=3)}"] if result.missing else []
-    if not lacks:
-        await tell(None)  # also before a failure, or the next host would run at once and hide that from the doctor
+    if not lacks:  # also before a failure, or the next host would run at once and hide that from the doctor
+        await tell(None, result.inexact_points)
     if problems := [*lacks, *result.spoilt[:3]]:
         await tell("; ".join(problems))
     return result

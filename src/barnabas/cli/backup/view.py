@@ -34,5 +34,5 @@ def show_points(points: Sequence[PointSummary], *, as_json: bool) -> None:
 
 def _row(point: PointSummary) -> list[object]:
     sizes = bytes_text(point.size), bytes_text(point.added)
-    state = "incomplete" if point.missing else "complete"
+    state = "incomplete" if point.missing else "inexact" if point.is_inexact else "complete"
     return [point.number, time_text(point.finished_ms), point.cluster_id, point.topics, *sizes, state]

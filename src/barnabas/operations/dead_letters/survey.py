@@ -13,9 +13,10 @@ from barnabas.client.admin import Admin
 from barnabas.client.arguments.rules import flag, optional, text
 from barnabas.client.consumer import Consumer
 from barnabas.client.dead_letters.headers import Failure, read_failure
-from barnabas.client.errors import ClientError, TimedOut
+from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.client.positions import ConsumerRecord
 from barnabas.operations.dead_letters.progress import UNKNOWN_CAUSE, Choice, Replayed, progress_group
+from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import TopicPartition
 
 _RECORDS_AT_ONCE: Final = 500
@@ -59,6 +60,16 @@ class DeadLetterSurvey:
     def count(self) -> int:
         """The number of chosen dead letters."""
         return sum(each.count for each in self.causes)
+
+
+async def count_if_allowed(admin: Admin, topic: str) -> int | None:
+    """The dead letters that were not replayed. None for a user who may not read them, as the doctor need not."""
+    try:
+        return (await survey_dead_letters(admin, topic)).count
+    except BrokerError as error:
+        if error.code not in (ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.GROUP_AUTHORIZATION_FAILED):
+            raise
+        return None
 
 
 async def survey_dead_letters(

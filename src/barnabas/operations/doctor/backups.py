@@ -91,3 +91,12 @@ def _last_run(status: BackupStatus) -> Iterator[Finding]:
     elif success is None or age_ms > _MISSED_RUNS * success.interval_ms:
         host = "the first controller's host" if success is None else success.host
         yield Finding(Severity.WARNING, "backup-overdue", "the backup", last, _WHY, f"on {host}, {_START}")
+    elif success.inexact_points >= _MISSED_RUNS:
+        yield Finding(
+            Severity.WARNING,
+            "backup-inexact",
+            "the backup",
+            f"its last {success.inexact_points} points are inexact",
+            "a restore may have half a transaction, and so wrong totals",
+            f"on {success.host}, `journalctl -u barnabas-backup` has the reason; see docs/reference/backups.md",
+        )

@@ -14,12 +14,11 @@ from barnabas.client.admin.queues import DEAD_LETTER_TOPIC, TAKES_DEAD_LETTERS, 
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.operations.dead_letters.progress import Replayed, progress_group
-from barnabas.operations.dead_letters.survey import survey_dead_letters
+from barnabas.operations.dead_letters.survey import count_if_allowed
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
 from barnabas.operations.errors import OperationError
 from barnabas.operations.snapshot import offsets_of
 from barnabas.operations.wording import counted, listed
-from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import TopicPartition
 
 _TIMEOUT_SECONDS: Final = 20.0
@@ -72,14 +71,9 @@ async def _count_letters(admin: Admin, seen: Examination, topic: str, *, reads: 
         last = max(now.starts[tp], *done.ends.values())
         count += max(0, now.ends[tp] - last)
         is_exact &= last == max(now.starts[tp], done.start)
-    if is_exact or not reads:
-        return count
-    try:
-        return (await survey_dead_letters(admin, topic)).count
-    except BrokerError as error:
-        if error.code != ErrorCode.TOPIC_AUTHORIZATION_FAILED:
-            raise
-        return count  # the doctor needs no READ
+        is_exact &= now.ends[tp] - last != 1  # that may be the marker with which a restore ends each log
+    read = None if is_exact or not reads else await count_if_allowed(admin, topic)
+    return count if read is None else read
 
 
 async def _without_workers(admin: Admin, seen: Examination, letter_topics: list[str]) -> dict[str, _Offsets]:

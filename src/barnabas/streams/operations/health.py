@@ -10,6 +10,7 @@ import trio
 
 from barnabas.client.admin import TOPIC, Admin
 from barnabas.client.errors import BrokerError, ClientError
+from barnabas.operations.dead_letters.survey import count_if_allowed
 from barnabas.operations.doctor.finding import Finding, Severity
 from barnabas.operations.doctor.health import not_checked, reason_line
 from barnabas.operations.wording import counted, listed
@@ -78,7 +79,8 @@ async def _about_dead_letters(admin: Admin, app: Overview) -> list[Finding]:
         return []
     partitions = (await admin.cluster.refresh([topic])).topics[topic].partitions
     spans = await known_spans(admin.cluster, [(topic, number) for number in partitions])
-    if all(start >= end for start, end in spans.values()):
+    most = max((end - start for start, end in spans.values()), default=0)
+    if most <= 0 or (most == 1 and await count_if_allowed(admin, topic) == 0):  # a restore ends each log with a marker
         return []
     quoted = shlex.quote(topic)
     return [
