@@ -22,11 +22,23 @@ if [ -e {_LINK} ]; then
     home=$(dirname "$(dirname "$(readlink -f {_LINK})")")
     test -f "$home/pyvenv.cfg" || {{ echo "{_LINK} is not from a virtual environment: remove it" >&2; exit 1; }}
 fi
-"$home/bin/python" -m pip --version > /dev/null 2>&1 || python3 -m venv "$home"
-"$home/bin/python" -m pip install --quiet --disable-pip-version-check "./$1[all]"
+if ! "$home/bin/python" -m pip --version > /dev/null 2>&1; then
+    for python in python3 python3.14 python3.13 python3.12 python3.11 ""; do
+        test -n "$python" || {{ echo "Barnabas needs Python 3.11 or later: install it on this host" >&2; exit 1; }}
+        if "$python" -c "import sys; sys.exit(sys.version_info < (3, 11))" 2> /dev/null; then break; fi
+    done
+    "$python" -m venv "$home"
+fi
+install() {{ "$home/bin/python" -m pip install --quiet --disable-pip-version-check "$@"; }}
+install "./$1[all]"
+grep -qs "$(sha256sum < "$1" | cut -c1-64)" "$home"/lib/*/site-packages/barnabas-*/direct_url.json ||
+    install --force-reinstall --no-deps "./$1"
 test -e {_LINK} || ln -sf "$home/bin/barnabas" {_LINK}
 """
-"""The units' users must be able to read the program, whatever root's umask is."""
+"""The units' users must be able to read the program, whatever root's umask is.
+
+pip by itself would skip another wheel of the installed version, such as one with the compiled module.
+"""
 
 
 class Unreachable(OperationError):

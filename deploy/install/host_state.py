@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import stat
@@ -115,7 +116,14 @@ def _wanted(folder: Path, parts: list[str], data_directories: list[Path]) -> Wan
         check_path(path, "a data directory")
     units = resources.files("barnabas.deploy") / "systemd"
     templates = {each.name: each.read_text(encoding="utf-8") for each in units.iterdir()}
-    return Wanted(folder.resolve(), files, templates, config, data_directories, program, metadata.version("barnabas"))
+    return Wanted(folder.resolve(), files, templates, config, data_directories, program, _version())
+
+
+def _version() -> str:
+    """With the hash of its wheel, because two wheels of one version may differ."""
+    installed = metadata.distribution("barnabas")
+    origin = json.loads(installed.read_text("direct_url.json") or "{}")
+    return installed.version + str(origin.get("archive_info", {}).get("hash", ""))
 
 
 def _config_directory(first: Path, files: Mapping[str, bytes]) -> Path:

@@ -124,6 +124,12 @@ def test_a_package_installs_and_upgrades_a_bare_host(tmp_path):
         first = node.processes()
         desk.run(f"barnabas secure deploy --package {wheel}")
         assert node.processes() == first
+        with zipfile.ZipFile(wheel, "a") as rebuilt:
+            rebuilt.writestr("barnabas/rebuilt.py", "")
+        desk.run(f"barnabas secure deploy --package {wheel}; {HEALTHY}")
+        node.run("test -e /opt/barnabas/lib/*/site-packages/barnabas/rebuilt.py")
+        assert node.processes()["barnabas"].isdisjoint(first["barnabas"])
+        first = node.processes()
         desk.run(f"barnabas secure deploy --package {with_version(wheel, '99.0')}; {HEALTHY}")
         assert "99.0" in node.run("barnabas --version")
         assert node.processes()["barnabas"].isdisjoint(first["barnabas"])

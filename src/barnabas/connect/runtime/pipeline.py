@@ -163,7 +163,7 @@ class Pipeline:
 
     def transforming(self, records: Sequence[R]) -> Conversion[R, R]:
         """Without the converters."""
-        at_once = None if self._steps else partial(list, records)
+        at_once = None if self._steps else lambda: list(records)
         return Conversion(self, records, self._transform, tolerant=self._tolerant, at_once=at_once)
 
     @property

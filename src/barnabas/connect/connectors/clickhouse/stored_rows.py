@@ -151,10 +151,11 @@ class ClickHouseTargetTable:
         return layout
 
     def _fit(self, layout: Layout, values: dict[str, Any]) -> dict[str, Any]:
+        cells: dict[str, Any]
         try:
-            cells: dict[str, Any] = layout.cells(values)
+            cells = layout.cells(values)
         except DataError:
-            cells = layout.cells({name: values[name] for name in self.key})
+            cells = dict[str, Any](layout.cells({name: values[name] for name in self.key}))
             for name in values.keys() - cells.keys():
                 try:
                     cells.update(layout.cells({name: values[name]}))

@@ -243,8 +243,8 @@ class Comparison:
                 yield Progress(f"reading {target}", done := done + len(rows), total)
         for origin in verdict.sources:
             self._sizes[origin] = 0
-            for rows in self._match(target, target_table, origin, verdict):
-                verdict.rows += rows
+            for count in self._match(target, target_table, origin, verdict):
+                verdict.rows += count
                 yield Progress(f"comparing {target}", verdict.rows, total)
         if target_table is None:
             self._absent.update({target: verdict} if verdict.rows else {})
