@@ -285,9 +285,8 @@ def _with_its_gaps(plan: Plan, borrowed: Sequence[Borrowed]) -> Plan:
 def _rewound_groups(plan: Plan) -> Iterator[str]:
     """A group that has run on after the point goes back, while its results stay. Its later offsets were deleted."""
     topics = {it.name: it.source.partitions for it in plan.topics if it.is_restored and it.name == it.source.name}
-    for group in plan.groups if plan.target.is_in_use else ():
-        has_run_on = plan.target.is_own or group.name in plan.target.groups
-        if not has_run_on or group.type == "share" or group.name in plan.target.active_groups:
+    for group in plan.groups if plan.target.is_own else ():
+        if group.type == "share" or group.name in plan.target.active_groups:
             continue
         behind = Counter[str]()
         for each in (it for it in group.offsets if it.topic in topics):
