@@ -42,6 +42,8 @@ class Dialect(msgspec.Struct, frozen=True):
     """A final result without a GRACE PERIOD waits a minute. For a short window, ksqlDB's dialect hardly waits."""
     reads_null_values: bool = True
     """A stream's record without a value is a row of NULLs. In ksqlDB it is no row."""
+    keeps_nulls_in_protobuf: bool = True
+    """A query's result has optional fields. ksqlDB writes NULL as 0, false or an empty string."""
 
     # Reading records
 

@@ -138,6 +138,8 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
     )
     if facts.dialect.has_standard_keys and any(isinstance(step, Rekey | Aggregate) for step in pipeline.steps):
         target = replace(target, key_format=_for_null_keys(target, statement))
+    if facts.dialect.keeps_nulls_in_protobuf:
+        target = replace(target, value_format=_with_optional_fields(target.value_format))
     target = properties.with_checked_formats(target, facts.properties)
     _check_schemas(target, facts)
     steps, store = _writing(pipeline, values, target)
@@ -159,11 +161,14 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
     return Change(f"Created query with ID {query.id}", source=source, query=query, create_topic=new_topic)
 
 
+def _with_optional_fields(format: Format) -> Format:
+    is_open = format.name.startswith("PROTOBUF") and format.nullable is None and format.schema_id is None
+    return replace(format, nullable="OPTIONAL") if is_open else format
+
+
 def _for_null_keys(target: Source, statement: tree.CreateAsSelect) -> Format:
     """The key's format, changed so that it can hold NULL, as far as the statement leaves that open."""
-    format = target.key_format
-    if format.name.startswith("PROTOBUF") and format.nullable is None and format.schema_id is None:
-        return replace(format, nullable="OPTIONAL")
+    format = _with_optional_fields(target.key_format)
     is_raw = format.name == "KAFKA" and [it.type for it in target.key_columns] == [BYTES]
     is_chosen = statement.properties.keys() & {"FORMAT", "KEY_FORMAT"}
     return Format("JSON") if is_raw and target.kind == "TABLE" and not is_chosen else format

@@ -41,6 +41,19 @@ def test_null_is_a_key_of_its_own_in_each_format(format, type, empty):
     assert (values, result.warnings) == ([(1, True), (1, False), (2, True)], [])
 
 
+@pytest.mark.parametrize("format", ["PROTOBUF", "PROTOBUF_NOSR"])
+@pytest.mark.parametrize(("dialect", "read"), [("standard", [None, 0]), ("ksqldb", [0, 0])])
+def test_a_result_in_protobuf_keeps_null(format, dialect, read):
+    statements = f"""
+        SET 'barnabas.sql.dialect' = '{dialect}';
+        CREATE STREAM s (n INT) WITH (kafka_topic='s', value_format='JSON');
+        CREATE STREAM t WITH (value_format='{format}') AS SELECT n FROM s;
+        CREATE STREAM again WITH (value_format='JSON') AS SELECT n FROM t;"""
+    inputs = [{"topic": "s", "value": {"n": it}} for it in (None, 0)]
+    result = runner.run(statements, runner.read_inputs(json.dumps({"inputs": inputs}).encode()))
+    assert [it.value["N"] for it in result.outputs if it.topic == "AGAIN"] == read
+
+
 @pytest.mark.parametrize(("format", "data"), [("KAFKA", b"\0"), ("JSON", b"null"), ("DELIMITED", b"")])
 def test_the_bytes_of_the_key_null_stay_as_they_are(format, data):
     session = selling(COUNTS.replace(" AS S", f" WITH (key_format='{format}') AS S"), (None, 1))
