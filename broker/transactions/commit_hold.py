@@ -5,7 +5,7 @@ The hold is in front of the coordinators, and writes nothing. A delayed EndTxn i
 These rules hold:
 
 - A hold is granted once the commits that were decided before it have all their markers.
-- No commit is decided during a hold. Whatever needs one to go on ends the hold first, and the backup tries again.
+- No commit is decided during a hold. A request that cannot wait ends the hold first, and the backup tries again.
 - A hold ends after `LEASE_SECONDS`, and nothing extends it. Commits then run for as long as they have waited.
 - No transaction fails because it waits: the hold ends before its timeout, and before an abort or a new producer.
 """

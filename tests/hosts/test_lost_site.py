@@ -17,6 +17,7 @@ ADMIN = "--command-config secure/client.properties"
 ANNA = "--command-config secure/client-anna.properties"
 HEALTHY = f"until barnabas cluster elect-leaders {ADMIN} && barnabas doctor --between 0 {ADMIN}; do sleep 1; done"
 BACKUP = "/srv/backup"
+TIMER = "/etc/barnabas/backup.properties"
 
 
 def shown(desk, command, user=ADMIN):
@@ -95,6 +96,9 @@ def test_a_destroyed_site_returns_whole(tmp_path):
         desk.run("\n".join(line for line in said.splitlines() if "ssh -t" in line))
         desk.run(f"cp -a {BACKUP} $SITE/{NODES[0]}/srv/")
         nodes[0].run(f"chown -R barnabas: {BACKUP}")
+        nodes[0].run(f"cp {TIMER} .; echo backup.interval=1s >> {TIMER}")  # so the old cluster has missed two runs
+        save(nodes[0])
+        nodes[0].run(f"cat backup.properties > {TIMER}")
         save(nodes[0])
 
         desk.run(f"barnabas connector resume shop.hook {ANNA}; {HEALTHY}")

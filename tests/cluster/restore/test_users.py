@@ -44,10 +44,11 @@ class Cluster:
     def restore(self, backup, *words):
         return json.loads(self.command("backup", "restore", backup, "--json", *words).stdout)
 
-    def timer(self, backup):
+    def timer(self, backup, interval="1h"):
         metadata = next(self._directory.glob("**/__cluster_metadata-0/quorum-state")).parents[1]
         file = self._directory.with_suffix(".timer")
-        file.write_text(f"{self.running.access.properties}\nbackup.url={backup}\nbackup.metadata.dir={metadata}\n")
+        own = f"backup.url={backup}\nbackup.metadata.dir={metadata}\nbackup.interval={interval}\n"
+        file.write_text(f"{self.running.access.properties}\n{own}")
         return run_here("backup", "scheduled", str(file))
 
 
@@ -87,8 +88,9 @@ def test_users_return_once_and_the_timer_goes_on(old, new, tmp_path):
     new.send("ben", "newer")
 
     assert old.timer(growing).returncode == 0
-    assert "is the backup of cluster" in new.timer(growing).stderr, "the old cluster lives"
-    assert "continues it" in (taken := new.timer(backup)).stdout + taken.stderr
+    assert "is the backup of cluster" in new.timer(growing, "1ms").stderr, "the old cluster lives"
+    assert "may still run" in " ".join(new.timer(backup).stderr.split()), "as in a rehearsal"
+    assert "continues it" in (taken := new.timer(backup, "1ms")).stdout + taken.stderr
     assert (taken.returncode, new.timer(backup).returncode) == (0, 0)
 
     new.command("user", "remove", "anna", "--yes")

@@ -19,10 +19,11 @@ from barnabas.client.errors import ClientError
 from barnabas.operations.backup_status import Origin, Outcome, read_status, write_outcome
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report
-from barnabas.operations.wording import listed
+from barnabas.operations.wording import counted, listed
 
 _TOGETHER_MS: Final = 120_000
 """The hosts' timers fire in the same minute."""
+_SILENT_RUNS: Final = 2
 
 
 async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, *, is_full: bool) -> RunResult | None:
@@ -48,7 +49,7 @@ async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, 
     try:
         await name_idle_patterns(admin, settings.exclusions, report)
         store = open_store(settings.url, settings.bucket_options)
-        result = await _run_or_take_over(admin, store, options, status.origin, report)
+        result = await _run_or_take_over(admin, store, options, status.origin, settings.interval_ms, report)
     except (OperationError, ClientError) as error:
         if isinstance(error, AnotherRun) and not is_full:
             report(Notice(f"Nothing to do: {error}.", is_warning=False))
@@ -65,14 +66,21 @@ async def run_scheduled(admin: Admin, settings: BackupSettings, report: Report, 
 
 
 async def _run_or_take_over(
-    admin: Admin, store: Store, options: RunOptions, origin: Origin | None, report: Report
+    admin: Admin, store: Store, options: RunOptions, origin: Origin | None, interval_ms: int, report: Report
 ) -> RunResult:
-    """A restored cluster continues the backup that it came from. If that has grown since, the old cluster lives."""
+    """A restored cluster continues the backup that it came from, once the old cluster has missed two runs.
+
+    In a rehearsal the old cluster lives, and adds a point before that.
+    """
     try:
         return await run_backup(admin, store, options, report)
-    except OtherCluster:
-        if origin is None or [Origin(it.cluster_id, it.number) for it in (await store.points())[-1:]] != [origin]:
+    except OtherCluster as error:
+        newest = (await store.points())[-1:]
+        if origin is None or [Origin(it.cluster_id, it.number) for it in newest] != [origin]:
             raise
+        if (left_ms := newest[0].finished_ms + _SILENT_RUNS * interval_ms - now_ms()) > 0:
+            wait = counted(-(-left_ms // 60_000), "minute")
+            raise OtherCluster(f"{error}. That cluster may still run, so this one waits another {wait}") from None
     report(Notice("This cluster was restored from this backup, and continues it.", is_warning=False))
     return await run_backup(admin, store, replace(options, is_full=True), report)
 
