@@ -5,7 +5,7 @@ import uuid
 
 import pytest
 import trio
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from barnabas.backup.store import open_store
 from barnabas.client import NewTopic
@@ -116,6 +116,16 @@ def save_beside_tellers(bootstrap, saved, topic, *, tellers, points, pause=0.0):
     return taken
 
 
+def _commits(consumer, *offsets):
+    """A new Apache Kafka names a group's coordinator before that has loaded its partition."""
+    try:
+        return consumer.commit(offsets=list(offsets), asynchronous=False)
+    except KafkaException as error:
+        if error.args[0].code() not in (KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_LOAD_IN_PROGRESS):
+            raise
+        return None
+
+
 class SavingSuite:
     """Needs the fixture `bootstrap`. Other tests may have left topics there."""
 
@@ -151,7 +161,7 @@ class SavingSuite:
         create(admin, topic, 2)
         write(bootstrap, topic, [b"a", b"b"])
         consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": topic})
-        consumer.commit(offsets=[TopicPartition(topic, 0, 1, "mine"), TopicPartition(topic, 1, 9)], asynchronous=False)
+        eventually(lambda: _commits(consumer, TopicPartition(topic, 0, 1, "mine"), TopicPartition(topic, 1, 9)))
         consumer.close()
         queue, entity = f"{topic}-queue", QuotaEntity(user=topic)
         admin.alter_configs(GROUP, {queue: {"share.auto.offset.reset": "earliest"}})
